@@ -29,7 +29,13 @@ import { namesIn, piecesOf } from "./resources/sql-common/text.ts";
 import { Application } from "./resources/application/index.ts";
 import * as mariadb from "./resources/mariadb/index.ts";
 import * as postgres from "./resources/postgres/index.ts";
-import { openSqliteResource, QueryProcesses, StatementWatch, type SqliteResource } from "./resources/sqlite/index.ts";
+import {
+  missingSettings,
+  openSqliteResource,
+  QueryProcesses,
+  StatementWatch,
+  type SqliteResource,
+} from "./resources/sqlite/index.ts";
 import { UnforcedVotes } from "./unforced-votes.ts";
 
 export interface OpenResource {
@@ -127,7 +133,7 @@ function hooksOf({ node, journal, log }: NodeHost, defined: DefinedOperations, m
 }
 
 function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantConfig, hooks: Hooks): OpenResource {
-  const { node: service, database: file, outsideWrites, times } = config;
+  const { node: service, database: file, outsideWrites, recursiveTriggers, foreignKeys, times } = config;
   const statements = closing(
     new StatementWatch({ warnMs: Math.min(WARN_MS, times.statementMs / 2), limitMs: times.statementMs }),
   );
@@ -139,10 +145,13 @@ function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantCo
       journalDatabase: journal.database,
       service,
       outsideWrites,
+      recursiveTriggers,
+      foreignKeys,
       watch: (statement, run) => statements.watch(statement, run),
       ...hooks,
     });
     journal.setGuard(resource.guard);
+    for (const warning of missingSettings(file, config)) log.warn(warning);
     closing({
       close: () => {
         log.info(

@@ -2,6 +2,7 @@
 
 import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import type { SqliteSettings } from "../../participant/resources/sqlite/index.ts";
 import { exit, isReason, reasons, type ExitCode } from "../../runtime/errors/index.ts";
 import { loadCluster, loadConfig, type Configs, type Role } from "../../runtime/config/index.ts";
 import type { OwnNode } from "../../runtime/net/index.ts";
@@ -47,7 +48,9 @@ async function checkNodes(configs: readonly Configs[Role][]): Promise<readonly C
   const [first] = configs;
   if (first === undefined) return [];
   const data = configs.map((config) =>
-    "database" in config && !isUrl(config.database) ? checkDatabase(config.database) : checkDirectory(config.directory),
+    "database" in config && !isUrl(config.database)
+      ? checkDatabase(config.database, config)
+      : checkDirectory(config.directory),
   );
   const served = configs.filter((config) => "database" in config).map((each) => checkParticipant(each));
   const names = configs.map((config): OwnNode => ({
@@ -109,15 +112,18 @@ export async function checkDirectory(directory: string): Promise<readonly Check[
   return existsSync(journal) ? [...folder, await checkJournal(journal)] : [...folder, ok("journal", "none yet")];
 }
 
-export async function checkDatabase(database: string): Promise<readonly Check[]> {
+export async function checkDatabase(database: string, settings: SqliteSettings = {}): Promise<readonly Check[]> {
   const folder = checkFolder("directory", dirname(database));
   if (!existsSync(database)) {
     const detail = `There is no ${database}: create it with its tables first`;
     return [...folder, failed("database", detail, exit.configuration)];
   }
   const { nodeIn } = await import("../../runtime/journal/index.ts");
+  const { missingSettings } = await import("../../participant/resources/sqlite/index.ts");
   try {
-    return [...folder, nodeIn(database) === null ? ok("journal", "none yet") : await checkJournal(database)];
+    const journal = nodeIn(database) === null ? ok("journal", "none yet") : await checkJournal(database);
+    const missing = journal.verdict === "failed" ? [] : missingSettings(database, settings);
+    return [...folder, journal, ...missing.map((detail) => warning("settings", detail))];
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     return [...folder, failed("database", `${database} cannot be read: ${why}`, exit.configuration)];

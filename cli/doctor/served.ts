@@ -23,7 +23,7 @@ export async function checkServed(
 
 async function checkOne(config: ParticipantConfig): Promise<readonly Check[]> {
   if (isUrl(config.database)) return checkParticipant(config, false);
-  if (existsSync(config.database)) return checkDatabase(config.database);
+  if (existsSync(config.database)) return checkDatabase(config.database, config);
   // It may be a mistyped address with a password, so it is not repeated.
   return [
     failed(

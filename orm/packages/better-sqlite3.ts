@@ -21,6 +21,7 @@ export interface PreparedStatement {
 }
 
 export interface SqliteDatabase {
+  readonly open: boolean;
   readonly inTransaction: boolean;
   readonly readonly: boolean;
   prepare(sql: string): PreparedStatement;

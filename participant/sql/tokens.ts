@@ -33,3 +33,15 @@ export function columnNameOf(token: Token | undefined): string | null {
 export function quoteText(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
+
+/** Everything in the tokens that may be a name, in lower case. SQLite also takes a string for a name. */
+export function namesIn(tokens: readonly Token[]): Set<string> {
+  return new Set(
+    tokens.flatMap((token) => nameOf(token) ?? (token.kind === "string" ? token.value.toLowerCase() : [])),
+  );
+}
+
+/** The tokens as SQL again, without comments. */
+export function sqlOf(tokens: readonly Token[]): string {
+  return tokens.map((token) => token.text).join(" ");
+}

@@ -79,6 +79,13 @@ const messages = z
   .prefault({})
   .describe("Messages of transactions (docs/use/messaging.md).");
 
+const pragmaValue = oneOf(["on", "off", "unset"]);
+
+/** Its type is optional, like that of `keys.keepMs`. */
+function pragma(description: string): z.ZodOptional<typeof pragmaValue> {
+  return pragmaValue.default("unset").describe(description) as z.ZodType as z.ZodOptional<typeof pragmaValue>;
+}
+
 const keyRetention = retentionMilliseconds()
   .default(86_400_000)
   .describe(
@@ -162,6 +169,12 @@ export const participantSchema = z
       .describe(
         "For SQLite: what happens when another program writes to rows that a prepared transaction has locked. With refused, triggers on the application's tables reject the write. With detected, the write succeeds and raises an alarm, and the transaction may lose atomicity (docs/use/sqlite.md).",
       ),
+    recursiveTriggers: pragma(
+      "For SQLite: the pragma recursive_triggers of the application's connections, under which branches then run. If it is unset, it is on, but no trigger fires again for the row that it is running for (docs/use/sqlite.md).",
+    ),
+    foreignKeys: pragma(
+      "For SQLite: the pragma foreign_keys of the application's connections. If it is unset, it is on.",
+    ),
     times,
     limits: nodeLimits,
     messages,

@@ -70,6 +70,27 @@ export function runsOnce(operation: { readonly kind: string; readonly statement?
   return operation?.statement?.startsWith(RUNS_ONCE) === true;
 }
 
+/** The pragmas of a service's own SQLite connection that change what a statement does. */
+export interface SqlitePragmas {
+  readonly recursiveTriggers: boolean;
+  readonly foreignKeys: boolean;
+  readonly caseSensitiveLike: boolean;
+}
+
+const PRAGMAS = /^\/\* nemcon recursive_triggers=(\d) foreign_keys=(\d) case_sensitive_like=(\d) \*\//;
+
+/** In front of a native statement for SQLite, this says what the statement would compute on its service's connection. */
+export function pragmasComment({ recursiveTriggers, foreignKeys, caseSensitiveLike }: SqlitePragmas): string {
+  return `/* nemcon recursive_triggers=${Number(recursiveTriggers)} foreign_keys=${Number(foreignKeys)} case_sensitive_like=${Number(caseSensitiveLike)} */`;
+}
+
+export function pragmasIn(statement: string): SqlitePragmas | null {
+  const found = PRAGMAS.exec(statement);
+  return (
+    found && { recursiveTriggers: found[1] === "1", foreignKeys: found[2] === "1", caseSensitiveLike: found[3] === "1" }
+  );
+}
+
 export function beginsLocal(operation: BranchOperation | undefined): operation is SqlOperation {
   return operation?.kind === "sql" && operation.native !== undefined && operation.statement.startsWith(BEGINS_LOCAL);
 }

@@ -4,3 +4,4 @@ export { removeGuards } from "./rows/guard-triggers.ts";
 export { QueryProcesses } from "./query-processes.ts";
 export { StatementWatch } from "./statement-watch.ts";
 export { openSqliteResource, type SqliteResource } from "./resource.ts";
+export { missingSettings, type SqliteSettings } from "./statements/settings.ts";

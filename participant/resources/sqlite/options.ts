@@ -4,8 +4,9 @@ import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
 import type { BranchWork } from "../../../runtime/values/index.ts";
 import type { RefusedOperation, ResolvedWork, TableChange, UndecidedChanges } from "../../tables/index.ts";
+import type { SqliteSettings } from "./statements/settings.ts";
 
-export interface SqliteResourceOptions {
+export interface SqliteResourceOptions extends SqliteSettings {
   /** The user's database, which also holds the journal's tables. */
   readonly file: string;
   /** The journal's connection to it: WAL, synchronous=FULL, foreign_keys=OFF. It stays the journal's to close. */

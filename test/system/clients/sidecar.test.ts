@@ -54,15 +54,15 @@ test("with the manual's command, the first migration finds no tables, and the pa
   const cwd = mkdtempSync(join(directory, "first-"));
   const command = pageOf("docs/use/databases.md#other-programs")("migrate deploy")
     .replace("npx prisma migrate deploy", "node migrate.cjs")
-    .replace("nemcon", `node ${main}`)
-    .replace("orders.db", "migrated.db")
+    .replaceAll("nemcon", `node ${main}`)
+    .replaceAll("orders.db", "migrated.db")
     .replace("127.0.0.1:7410", coordinator);
   // Prisma downloads its engine for migrations, so a script stands in for it.
   writeFileSync(
     join(cwd, "migrate.cjs"),
     `const database = new (require("node:sqlite").DatabaseSync)("migrated.db");
-     console.log(database.prepare("SELECT name FROM sqlite_schema").all().length);
-     database.exec("CREATE TABLE item (name TEXT)");`,
+     console.log(database.prepare("SELECT name FROM sqlite_schema").all().length > 0);
+     database.exec("CREATE TABLE IF NOT EXISTS item (name TEXT)");`,
   );
   writeFileSync(
     join(cwd, "server.js"),
@@ -72,7 +72,7 @@ test("with the manual's command, the first migration finds no tables, and the pa
      client.close();`,
   );
   const line = command.replaceAll("node ", `${process.execPath} `);
-  expect((await promisify(execFile)("sh", ["-c", line], { cwd })).stdout).toBe("0\ncommitted\n");
+  expect((await promisify(execFile)("sh", ["-c", line], { cwd })).stdout).toBe("false\ntrue\ncommitted\n");
 });
 
 test("an application makes its tables, and its transactions reach the whole cluster", async () => {

@@ -14,6 +14,7 @@ import type { EnlistedPool } from "../../core/scope-ports.ts";
 import { STRAY_WRITE } from "../../core/strict.ts";
 import type { OwnCall, OwnConnection } from "./own-connection.ts";
 import { sqlitePool } from "./pool.ts";
+import type { OwnDatabase } from "./pragmas.ts";
 import { sqliteStatement, type SqliteResult } from "./statement.ts";
 
 /** What the driver's `all` or `run` returns. */
@@ -36,12 +37,13 @@ export const SYNCHRONOUS =
 /** @param lender lends connections that are a `QueryConnection` */
 export function sqliteRoutes(lender: Lender, options: BranchOptions): [PoolDriver, EnlistedPool] {
   let hasSafeIntegers = false;
-  const checkFile = async (): Promise<void> => {
+  const checkFile = async (): Promise<OwnDatabase> => {
     const connection = await lender.take();
     try {
       const own = (connection as QueryConnection)[OWN_CONNECTION];
       own?.checkServed(options.participant);
       hasSafeIntegers = own?.hasSafeIntegers === true;
+      return own?.database;
     } finally {
       lender.give(connection, false);
     }

@@ -28,8 +28,10 @@ export class OwnWork {
     this.reader = new OwnConnection(this.connect(), onWait);
   }
 
-  checkServed(participant: string): void {
+  /** @returns the connection on which the service writes */
+  checkServed(participant: string): SqliteDatabase {
     this.reader.checkServed(participant);
+    return this.main.database;
   }
 
   /** @param isStray the option `strict` refuses its writes */

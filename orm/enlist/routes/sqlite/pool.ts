@@ -5,23 +5,28 @@ import { BranchSession, type BranchOptions, type BranchPool } from "../branch/se
 import { Gate } from "../../gate/gate.ts";
 import type { PartRoute } from "../../core/ports.ts";
 import type { TransactionScope } from "../../core/scope-ports.ts";
-import { sqliteStatement } from "./statement.ts";
+import { type OwnDatabase, pragmasOf } from "./pragmas.ts";
+import { sqliteStatement, type SqliteTarget } from "./statement.ts";
 
-/** @param checkFile throws unless the participant serves the service's own file. It runs until it has passed once */
-export function sqlitePool(options: BranchOptions, checkFile: () => unknown): BranchPool {
-  let isChecked = false;
+/**
+ * @param checkFile throws unless the participant serves the service's own file, and gives the service's connection to
+ *   that file, if it has one. It runs until it has passed once
+ */
+export function sqlitePool(options: BranchOptions, checkFile: () => Promise<OwnDatabase> | OwnDatabase): BranchPool {
+  let pragmas: (() => string) | null = null;
   const openRoute = async (scope: TransactionScope): Promise<PartRoute> => {
     const session = await BranchSession.open(scope, options, await scope.ticketFor(pool));
     try {
       // Another database, or an earlier release, would run the service's first write before its answer showed that.
       await sqliteStatement("SELECT 1", []).runOn(session);
-      if (!isChecked) await checkFile();
-      isChecked = true;
+      pragmas ??= pragmasOf(await checkFile());
+      const comment = pragmas();
+      const target: SqliteTarget = { send: (text, values) => session.send(comment + text, values) };
+      return new BranchRoute({ session, isolation: "serializable", connection: null, target });
     } catch (thrown) {
       await session.leave().catch(() => undefined);
       throw thrown;
     }
-    return new BranchRoute({ session, isolation: "serializable", connection: null, target: session });
   };
   const pool: BranchPool = { options, gate: new Gate(options), openRoute };
   return pool;

@@ -8,7 +8,7 @@ import type { TableChange } from "../../../tables/index.ts";
 import type { SqliteTables } from "../../../tables/sqlite/tables.ts";
 import { type EndedBranch } from "../../../tables/sqlite/tables.ts";
 import type { SqliteResourceOptions } from "../options.ts";
-import { applyChecked, misfitOf } from "../rows/apply.ts";
+import { applyChecked, firesIndexTriggers, type Misfit, misfitOf, outsideMisfit } from "../rows/apply.ts";
 import type { SqliteBranch } from "../rows/branch.ts";
 import { counted, writeImages } from "../rows/images.ts";
 import type { Changes } from "../rows/redo.ts";
@@ -45,16 +45,13 @@ export class Commits {
     // All of them first: where the disk is full it throws, and is called again.
     const looked = others.map((transaction) => {
       const branch = this.open.branchIn(["voting", "prepared"], transaction);
-      return {
-        transaction,
-        branch,
-        misfit:
-          branch.seenAt === now
-            ? null
-            : (misfitOf(this.journal, rows, schema, branch.changes) ??
-              branch.reads?.findChange(this.file.stateAt(now)) ??
-              null),
-      };
+      const isSeen = branch.seenAt === now;
+      const tried =
+        isSeen && !firesIndexTriggers(schema, branch.changes) ? null : misfitOf(this.journal, rows, schema, branch);
+      // An index may refuse a row only because the row was computed from stale reads.
+      const isDecided = isSeen || tried?.isOfIndex === false;
+      const stale = isDecided ? null : outsideMisfit(branch.reads?.findChange(this.file.stateAt(now)));
+      return { transaction, branch, misfit: stale ?? tried };
     });
     const refused = new Map<TransactionId, ResourceResult>();
     for (const { transaction, branch, misfit } of looked)
@@ -65,12 +62,18 @@ export class Commits {
       } else {
         this.open.forget(transaction);
         this.tables.order.aborted(transaction);
-        const detail = shorten(`${whatIsWrong(transaction, branch, misfit)} Begin again.`);
-        const reason = branch.unreadable === null ? "CONFLICT" : "RESOURCE_FAILED";
-        this.open.turns.noteLoser(branch.began);
-        refused.set(transaction, { kind: "prepared", vote: "no", reason, detail });
+        refused.set(transaction, this.voteAgainst(transaction, branch, misfit));
       }
     return refused;
+  }
+
+  private voteAgainst(transaction: TransactionId, branch: SqliteBranch, misfit: Misfit): ResourceResult {
+    const no = { kind: "prepared", vote: "no" } as const;
+    const wrong = describeMisfit(transaction, branch, misfit);
+    if (misfit.isOfIndex) return { ...no, reason: "CONSTRAINT", detail: shorten(wrong) };
+    this.open.turns.noteLoser(branch.began);
+    const reason = branch.unreadable === null ? "CONFLICT" : "RESOURCE_FAILED";
+    return { ...no, reason, detail: shorten(`${wrong} Begin again.`) };
   }
 
   apply(calls: readonly ResourceCall[]): readonly (ResourceResult | null)[] {
@@ -116,20 +119,21 @@ export class Commits {
     const checked: Changes[] = [];
     for (const commit of commits)
       // Nothing outside changed since it was prepared: its locks prove that every image fits.
-      if (commit.branch.seenAt === outside) checked.push(commit.branch.changes);
+      if (commit.branch.seenAt === outside && !firesIndexTriggers(schema, commit.branch.changes))
+        checked.push(commit.branch.changes);
       else unchecked.push(commit);
-    counted(rows, () => writeImages(rows, schema, checked, updates));
+    counted(rows, schema, () => writeImages(rows, schema, checked, updates));
     if (unchecked.length === 0) return null;
     const damaged = new Map<TransactionId, string>();
     for (const { transaction, branch } of unchecked) {
       // After a page that can't be read SQLite lets a transaction write no more, and this one is the whole turn's.
-      const damage = branch.unreadable ?? applyChecked(this.journal, rows, schema, branch.changes);
+      const damage = outsideMisfit(branch.unreadable) ?? applyChecked(this.journal, rows, schema, branch);
       if (damage === null) {
         // Its locks may lack what only the new schema has, such as the values of a unique index on a generated column.
         if (branch.isFollowing) for (const other of this.open.branches.values()) other.seenAt = null;
         continue;
       }
-      const detail = `${whatIsWrong(transaction, branch, damage)} Nothing of it was applied.`;
+      const detail = `${describeMisfit(transaction, branch, damage)} Nothing of it was applied.`;
       this.file.alarm(transaction, branch, detail);
       damaged.set(transaction, detail);
     }
@@ -161,4 +165,9 @@ export class Commits {
     this.tables.rolledBack();
     if (this.open.guards !== null) this.open.guards.held.isUnknown = true;
   }
+}
+
+function describeMisfit(transaction: TransactionId, branch: SqliteBranch, { detail, isOfIndex }: Misfit): string {
+  if (!isOfIndex) return whatIsWrong(transaction, branch, detail);
+  return `A search index refuses a row of ${transaction}: ${detail}. Correct the row, or rebuild an index that does not match its table.`;
 }

@@ -41,7 +41,7 @@ import type { RowUpdate } from "../rows/rows.ts";
 import { failureOf } from "../statements/failure.ts";
 import type { FileWatch } from "./file-watch.ts";
 import type { OpenBranches } from "./open.ts";
-import { DEFAULT_BUSY_MS, type WorkSession } from "./session.ts";
+import type { WorkSession } from "./session.ts";
 
 const ONE_ROW = packResults([{ rowsAffected: 1, columns: [], rows: [] }]);
 
@@ -85,17 +85,16 @@ export class Executor {
       this.file.lookOutside();
       return calls.map((call) => this.withoutWork(call));
     }
+    const works = calls.map((call) => this.workOf(call));
     try {
-      // Before any read: new triggers are a change of the schema, which would fail the branches that have scanned a table.
-      this.open.guards?.install(this.options.busyMs ?? DEFAULT_BUSY_MS);
-      this.session.read();
+      this.session.guardTables(works);
     } catch (error) {
-      const { detail } = failureOf(error);
-      return calls.map((call) => this.withoutWork(call) ?? no(call, "RESOURCE_FAILED", detail, true));
+      return calls.map(
+        (call, at) => this.withoutWork(call) ?? this.unworkable(call, works[at]?.operations ?? [], error),
+      );
     }
     try {
       this.file.lookOutside();
-      const works = calls.map((call) => this.workOf(call));
       this.session.planner?.readAhead(works);
       const keys = works.map((work) => work?.heading).filter((heading) => heading?.kind === "key");
       this.session.areKeysNew = keys.length > 0 && !this.tables.keys.hasAny(keys);
@@ -105,6 +104,13 @@ export class Executor {
       this.session.rollback();
       this.session.unworkable = null;
     }
+  }
+
+  private unworkable(call: ResourceCall, operations: ResolvedWork["operations"], error: unknown): ResourceAnswer {
+    const { code, detail } = failureOf(error);
+    // A service can't repeat one statement of a joined request, but its caller repeats the transaction after a conflict.
+    const isConflict = isNative(operations) && code.startsWith("SQLITE_BUSY");
+    return no(call, isConflict ? "CONFLICT" : "RESOURCE_FAILED", detail, !isConflict);
   }
 
   /** Whether a call has operations to run. Without any nothing is looked at, and no lock is taken. */
@@ -120,13 +126,14 @@ export class Executor {
       const clashes = obstacleOf(this.open.lockTable.take(transaction, redo.locks));
       assert(clashes === null, `two prepared branches hold one lock: ${transaction}: ${clashes?.detail}`);
       const made = { signatures: redo.signatures, rows: redo.rows, marks: redo.marks };
-      const { began, votedAtOnce, own } = redo;
+      const { began, votedAtOnce, own, ignoresForeignKeys = false } = redo;
       this.tables.order.voted(transaction, own, redo.rank);
       this.open.branches.set(transaction, {
         ...newBranch(),
         phase: "prepared",
         began,
         votedAtOnce,
+        ignoresForeignKeys,
         changes: made,
         made,
         own,
@@ -165,6 +172,7 @@ export class Executor {
       return { kind: "prepared", vote: "no", reason: "DISK_FULL", detail: shortage };
     }
     branch.phase = "voting";
+    branch.ignoresForeignKeys = this.options.foreignKeys === "off";
     if (branch.key !== null)
       branch.own = [...branch.own, usedKey(transaction, branch.key, Math.floor(this.tables.ageMs))];
     this.open.branches.set(transaction, branch);
@@ -211,6 +219,7 @@ export class Executor {
     const before = {
       changes: branch.changes,
       lastInsertRowid: branch.lastInsertRowid,
+      lastChanges: branch.lastChanges,
       transaction,
       others: this.open,
     };
@@ -227,10 +236,7 @@ export class Executor {
       return this.refuseIfInvalidatedAtWork(call, branch) ?? this.tryOut(call, branch, before, work, operations, own);
     } catch (error) {
       if (error !== this.session.unworkable) throw error;
-      const { code, detail } = failureOf(error);
-      // A service can't repeat one statement of a joined request, but its caller repeats the transaction after a conflict.
-      const isConflict = isNative(operations) && code.startsWith("SQLITE_BUSY");
-      return no(call, isConflict ? "CONFLICT" : "RESOURCE_FAILED", detail, !isConflict);
+      return this.unworkable(call, operations, error);
     }
   }
 
@@ -254,7 +260,8 @@ export class Executor {
     }
     if (!this.mayLock(transaction, planned.update, used)) return null;
     this.ways.planned += 1;
-    const redo = packUpdate(planned.update, planned.before, began, used);
+    const vote = { began, votedAtOnce: true, ignoresForeignKeys: this.options.foreignKeys === "off" };
+    const redo = packUpdate(planned.update, planned.before, vote, used);
     const { table, key, after, columns } = planned.update;
     const isPrepared = false;
     this.open.updates.add({ table, key, after, columns, transaction, began, redo, used, isPrepared, held: null });
@@ -314,14 +321,10 @@ export class Executor {
     this.ways.alone += 1;
     const refusal = this.refuseIfInvalidated(call, branch);
     if (refusal !== null) return refusal;
-    const run = () =>
-      hasSavepoints(operations)
-        ? attemptWithSavepoints(work, this.session.committed, before, branch.savepoints, all)
-        : attempt(work, this.session.committed, before, operations);
-    const text = operations
-      .map((operation) => (operation.kind === "sql" ? operation.statement : operation.name))
-      .join("; ");
-    return this.decided(call, branch, asAsked(this.options.watch?.(text, run) ?? run(), operations), own);
+    const outcome = hasSavepoints(operations)
+      ? attemptWithSavepoints(work, this.session.committed, before, branch.savepoints, all)
+      : attempt(work, this.session.committed, before, operations);
+    return this.decided(call, branch, asAsked(outcome, operations), own);
   }
 
   /** Runs a branch's operations on nemcon's own tables. @returns an answer where the branch can't go on now */
@@ -368,6 +371,7 @@ export class Executor {
     branch.made = done.changes;
     this.open.highest.take(transaction, done.changes);
     branch.lastInsertRowid = done.lastInsertRowid;
+    branch.lastChanges = done.lastChanges;
     branch.brokenKey = done.brokenKey;
     if (done.savepoints !== undefined) branch.savepoints = done.savepoints;
     else if (branch.savepoints.length > 0 && own?.results.some((result) => result !== null) === true)
@@ -401,7 +405,7 @@ export class Executor {
       return no(call, failed.reason, failed.detail, false);
     }
     // The error told the caller something about these tables. The branch may go on only if it can lock what it read.
-    const looked = locksOfFailure(failed, schema);
+    const looked = locksOfFailure(failed);
     const writers = obstacleOf(this.open.lockTable.take(transaction, looked));
     const hasCode = failed.code !== "" && isNative(this.workOf(call)?.operations ?? []);
     // A service expects to go on after SQLite's error, so its statement waits for those locks like any other.

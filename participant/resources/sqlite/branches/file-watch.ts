@@ -34,8 +34,10 @@ export class FileWatch {
 
   forApply(): { readonly schema: Schema; readonly rows: Rows } {
     const version = schemaVersion(this.journal);
-    if (this.applying?.schema.version !== version) {
-      this.applying = { schema: readSchema(this.journal), rows: new Rows(this.journal) };
+    const known = this.open.guards?.schemaAt(version) ?? null;
+    if (this.applying === null || this.applying.schema.version !== (known?.version ?? version)) {
+      const schema = known ?? readSchema(this.journal, this.options.foreignKeys !== "off");
+      this.applying = { schema, rows: new Rows(this.journal) };
       this.followSchema(this.applying);
     }
     return this.applying;
@@ -49,7 +51,7 @@ export class FileWatch {
     const versions = new Map<string, string>();
     const versionOf = (table: string): string => {
       // Without current triggers, any outside commit may have written to any table.
-      if (!isCounted) return `commit ${outside}`;
+      if (!isCounted || this.open.guards?.counts(table) !== true) return `commit ${outside}`;
       const version =
         versions.get(table) ?? `schema ${schema.version} ${String(rows.prepare(COUNT).get(writeCountKey(table)))}`;
       versions.set(table, version);

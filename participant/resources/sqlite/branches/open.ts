@@ -9,7 +9,7 @@ import type { Others } from "../prepare/attempt.ts";
 import { newBranch, type SqliteBranch } from "../rows/branch.ts";
 import type { Guards } from "../rows/guards.ts";
 import { HighestInserts } from "../rows/highest.ts";
-import { LockTable, lockText } from "../rows/locks.ts";
+import { type Lock, LockTable } from "../rows/locks.ts";
 import { unpackRedo, type RowChange } from "../rows/redo.ts";
 import { UpdateBranches } from "../rows/updates.ts";
 import { WriteTurns } from "./write-turns.ts";
@@ -117,10 +117,9 @@ export class OpenBranches implements Others {
       : (branch.key ?? keyIn(branch.own));
   }
 
-  locks(transaction: TransactionId): string[] {
+  locks(transaction: TransactionId): readonly Lock[] {
     const update = this.updates.get(transaction);
-    const locks = update === undefined ? this.lockTable.of(transaction) : unpackRedo(update.redo).locks;
-    return locks.map(lockText);
+    return update === undefined ? this.lockTable.of(transaction) : unpackRedo(update.redo).locks;
   }
 
   get all(): readonly {

@@ -1,9 +1,11 @@
 /** Where a turn's statements run: a snapshot on the journal's connection, and a transaction that is always rolled back. */
 
 import { isError } from "../../../../runtime/errors/index.ts";
+import type { ResolvedWork } from "../../../tables/index.ts";
 import type { SqliteResourceOptions } from "../options.ts";
-import { openWorkConnection, type WorkConnection } from "../prepare/connection.ts";
+import { WorkConnection } from "../prepare/connection.ts";
 import { Planner } from "../prepare/planned.ts";
+import type { Guards } from "../rows/guards.ts";
 import type { Rows } from "../rows/rows.ts";
 import { snapshotOf, type Snapshot } from "../snapshot.ts";
 import { schemaVersion } from "../statements/schema.ts";
@@ -16,6 +18,7 @@ export class WorkSession {
   private readonly options: SqliteResourceOptions;
   private readonly file: FileWatch;
   private readonly turns: WriteTurns;
+  private readonly guards: Guards | null;
   private readonly snapshot: Snapshot;
   private work: WorkConnection | null = null;
   planner: Planner | null = null;
@@ -26,7 +29,8 @@ export class WorkSession {
   /** The snapshot has none of the idempotency keys of the calls that are being executed. */
   areKeysNew = false;
 
-  constructor(options: SqliteResourceOptions, file: FileWatch, turns: WriteTurns) {
+  constructor(options: SqliteResourceOptions, file: FileWatch, turns: WriteTurns, guards: Guards | null) {
+    this.guards = guards;
     this.turns = turns;
     this.options = options;
     this.file = file;
@@ -36,16 +40,26 @@ export class WorkSession {
   /** A snapshot of committed data on the journal's connection, under the schema that the work connection knows. */
   read(): void {
     for (;;) {
-      const work = this.connectWork();
       this.snapshot.begin();
-      const { schema, rows } = this.file.forApply();
-      if (schema.version === work.schema.version) {
+      const { work } = this;
+      if (work?.version === schemaVersion(this.options.journalDatabase)) {
+        const { rows } = this.file.forApply();
         if (this.planner === null || !this.planner.isFor(work, rows)) this.planner = new Planner(work, rows);
         return;
       }
       this.endSnapshot();
-      this.closeWork();
+      this.renewWork();
     }
+  }
+
+  /** Begins the turn's snapshot, once all tables that these statements reach have the counters that protect their reads. */
+  guardTables(works: readonly (ResolvedWork | null)[]): void {
+    do {
+      this.endSnapshot();
+      this.guards?.install(this.options.busyMs ?? DEFAULT_BUSY_MS);
+      this.read();
+      this.planner?.analyseAll(works);
+    } while (this.guards?.areComplete === false);
   }
 
   /** An open transaction of the work connection, under the schema that the file has; the snapshot is renewed. */
@@ -58,9 +72,9 @@ export class WorkSession {
       for (;;) {
         const work = this.connectWork();
         this.turns.begin(work.lock);
-        if (schemaVersion(work.db) === work.schema.version) return work;
+        if (schemaVersion(work.db) === work.version) return work;
         work.rollback();
-        this.closeWork();
+        this.renewWork();
       }
     } catch (error) {
       this.unworkable = isError(error) ? error : new Error(String(error));
@@ -88,7 +102,19 @@ export class WorkSession {
   }
 
   connectWork(): WorkConnection {
-    return (this.work ??= openWorkConnection(this.options.file, this.options.busyMs ?? DEFAULT_BUSY_MS));
+    return this.work ?? this.renewWork();
+  }
+
+  /** Follows a change of the schema. If only nemcon's triggers are new, the connection keeps what it knows of statements. */
+  private renewWork(): WorkConnection {
+    const { options, guards } = this;
+    const version = schemaVersion(options.journalDatabase);
+    const { schema } = this.file.forApply();
+    if (this.work?.schema.version !== schema.version) this.closeWork();
+    const onReach = (tables: ReadonlySet<string>): void => guards?.require(tables);
+    this.work ??= new WorkConnection({ ...options, busyMs: options.busyMs ?? DEFAULT_BUSY_MS, onReach }, schema);
+    this.work.renew(version);
+    return this.work;
   }
 
   closeWork(): void {

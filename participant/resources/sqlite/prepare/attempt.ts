@@ -20,6 +20,7 @@ import type { Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { isWord } from "../../../sql/tokens.ts";
 import { callFunction } from "./call-function.ts";
+import { checkRowCount } from "./capture.ts";
 import { passingOver } from "./pass-over.ts";
 import { replay } from "./replay.ts";
 import { nativeResultOf, run } from "./run.ts";
@@ -32,6 +33,7 @@ export interface Done {
   /** What this call adds. */
   readonly locks: readonly Lock[];
   readonly lastInsertRowid: bigint;
+  readonly lastChanges: number | null;
   /** A deferred foreign key that is broken as things stand, in words: no matter until the branch is prepared. null: none is. */
   readonly brokenKey: string | null;
   /** Whether a statement read for an update: then what the call looked at is locked as if the call wrote it. */
@@ -49,6 +51,8 @@ export interface Failed {
   readonly looked: readonly Lock[];
   /** Tables that the operations may have written to before they failed. */
   readonly written: ReadonlySet<string>;
+  /** Tables on which their writes may have depended, also through foreign keys. */
+  readonly reached: ReadonlySet<string>;
 }
 
 /** What open branches other than the one given have taken. */
@@ -63,6 +67,7 @@ export interface Others {
 export interface BranchSoFar {
   readonly changes: Changes;
   readonly lastInsertRowid: bigint;
+  readonly lastChanges: number | null;
   readonly transaction: TransactionId;
   readonly others: Others;
 }
@@ -80,12 +85,12 @@ export function attempt(
   operations: readonly DatabaseOperation[],
   budget: ResultBudget = { bytes: 0 },
 ): Done | Failed {
-  work.savepoint.begin();
+  work.beginBranch();
   try {
     return new Attempt(work, committed, before, false, budget).run(operations);
   } finally {
     work.capture.take();
-    if (work.db.inTransaction) work.savepoint.undo();
+    if (work.db.inTransaction) work.undoBranch();
   }
 }
 
@@ -108,7 +113,9 @@ class Attempt {
   private readonly looked: Lock[] = [];
   private readonly written = new Set<string>();
   private readonly budget: ResultBudget;
+  private readonly reached = new Set<string>();
   private isForUpdate = false;
+  private lastChanges: number | null;
 
   /** AUTOINCREMENT marks before the first operation that may move them; null: none came yet. */
   private marks: ReadonlyMap<string, bigint> | null = null;
@@ -119,6 +126,7 @@ class Attempt {
     this.isInGroup = isInGroup;
     this.committed = committed;
     this.before = before;
+    this.lastChanges = before.lastChanges;
   }
 
   run(operations: readonly DatabaseOperation[]): Done | Failed {
@@ -128,9 +136,7 @@ class Attempt {
       capture.take();
       const setsLast = this.isInGroup ? this.setsLast(operations) : "maybe";
       if (setsLast === "maybe") this.work.setLastInsertRowid(this.before.lastInsertRowid);
-      const results = operations.map((operation) =>
-        operation.kind === "function" ? this.call(operation) : this.operate(operation),
-      );
+      const results = this.runWatched(operations);
       const lastInsertRowid = setsLast === "no" ? this.before.lastInsertRowid : this.work.lastInsertRowid();
       const changes = this.changes();
       const foreign = checkForeignKeys(rows, this.work.schema, changes);
@@ -140,12 +146,35 @@ class Attempt {
         results,
         ...this.effect(changes, foreign.locks),
         lastInsertRowid,
+        lastChanges: this.lastChanges,
         brokenKey: foreign.violation,
         isForUpdate: this.isForUpdate,
       };
     } catch (error) {
       return this.failed(failureOf(error));
     }
+  }
+
+  /** Only the caller's statements count towards `times.statementMs`. The limit on rows bounds nemcon's own work. */
+  private runWatched(operations: readonly DatabaseOperation[]): OperationResult[] {
+    const runAll = (): OperationResult[] =>
+      operations.map((operation) => (operation.kind === "function" ? this.call(operation) : this.operate(operation)));
+    const { watch } = this.work.options;
+    if (this.isInGroup || watch === undefined) return runAll();
+    return watch(operations.map((each) => (each.kind === "sql" ? each.statement : each.name)).join("; "), runAll);
+  }
+
+  /** Makes the connection what the branch's own would be before this statement. */
+  private setUpFor({ movesMarks, recursion, mayReplace, functions }: Analysis): void {
+    const { reentry, capture } = this.work;
+    if (movesMarks && this.marks === null) this.reserve();
+    reentry.begin(recursion);
+    capture.watchesReplace = mayReplace && reentry.recursion === "off";
+    if (functions.has("changes")) this.work.setChanges(this.lastChanges ?? 0);
+    if (functions.has("total_changes") && this.before.lastChanges !== null)
+      throw refused(
+        "total_changes() does not count the writes of a branch's earlier calls. Use changes(), or the rows that each statement reports.",
+      );
   }
 
   /** Whether last_insert_rowid() will be another one afterwards, of operations that can't ask for it. */
@@ -163,7 +192,7 @@ class Attempt {
   }
 
   private failed(failure: Failure): Failed {
-    return { ok: false, ...failure, looked: this.looked, written: this.written };
+    return { ok: false, ...failure, looked: this.looked, written: this.written, reached: this.reached };
   }
 
   /** Ids that other branches took are passed over: they may commit, and a gap in AUTOINCREMENT is allowed. */
@@ -193,16 +222,18 @@ class Attempt {
     const { analyst, rows, schema } = this.work;
     const statement = analyst.parse(operation.statement);
     const bound = bind(operation, statement.tokens);
-    const analysis = analyst.analyse(operation.statement, statement, bound);
+    const analysis = analyst.analyse(operation.statement, statement);
     if (operation.forUpdate === true) this.isForUpdate = true;
     for (const table of analysis.written) this.written.add(table);
-    if (analysis.movesMarks && this.marks === null) this.reserve();
+    if (!analysis.isReadonly) for (const table of analysis.reached) this.reached.add(table);
+    this.setUpFor(analysis);
     const pattern = analyst.pattern(statement);
     const point = pattern === null ? null : pointOf(pattern, bound);
     // Before it runs: afterwards the key may lead to no row, or to another one.
     this.looked.push(...looksBefore(analysis, point?.table.id ?? null));
     if (point !== null) this.looked.push(...locksOfPoint(rows, point));
     const result = this.runOne(operation, statement, bound, analysis, point?.table.id ?? null);
+    if (!analysis.isReadonly) this.lastChanges = result.rowsAffected;
     const target = schema.tables.get(statement.target ?? "");
     this.looked.push(...looksAfter(statement, analysis, point?.table.id ?? null, result, target));
     const unmet = unmetBy(statement.verb, result.rowsAffected, operation);
@@ -238,12 +269,19 @@ class Attempt {
   private changes(): (ChangedRow & { readonly isNew: boolean })[] {
     const { capture, rows, schema } = this.work;
     const touched = new Map<string, { table: Table; key: RowKey; isNew: boolean }>();
-    for (const { table, key } of this.before.changes.rows) {
+    for (const { table, key, after } of this.before.changes.rows) {
       const known = schema.tables.get(table);
-      if (known !== undefined) touched.set(`${table}\0${rowKeyText(known, key)}`, { table: known, key, isNew: false });
+      if (known !== undefined)
+        touched.set(`${table}\0${rowKeyText(known, key)}`, {
+          table: known,
+          key,
+          isNew: after !== null && rows.read(known, key) === null,
+        });
     }
+    capture.touchReplaced(this.committed);
     for (const { table, key } of capture.take())
       touched.set(`${table.id}\0${rowKeyText(table, key)}`, { table, key, isNew: true });
+    checkRowCount(touched.size);
     return [...touched.values()].map((row) => ({
       ...row,
       before: this.committed.read(row.table, row.key),

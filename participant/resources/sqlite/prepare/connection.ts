@@ -3,100 +3,113 @@
 import SqliteDatabase from "better-sqlite3";
 import type Database from "better-sqlite3";
 import { WriteLock } from "../../../../runtime/write-turns/index.ts";
+import { Rows } from "../rows/rows.ts";
+import { Analyst, type AnalystOptions } from "../statements/reads.ts";
+import { isGuard, type Schema, schemaVersion } from "../statements/schema.ts";
+import { addBareTables } from "./bare-tables.ts";
 import { Capture } from "./capture.ts";
 import { Reentry } from "./reentry.ts";
-import { GUARDS, hasGuards } from "../rows/guard-triggers.ts";
-import { Analyst } from "../statements/reads.ts";
-import { Rows } from "../rows/rows.ts";
-import { readSchema, type Schema } from "../statements/schema.ts";
 import { hideTriggers } from "./trigger-guard.ts";
 
-export interface WorkConnection {
+export interface WorkOptions extends AnalystOptions {
+  readonly file: string;
+  /** How long to wait for a writer outside nemcon. */
+  readonly busyMs: number;
+  /** Runs the statements of a call, whose time nothing bounds. */
+  readonly watch?: (<Result>(statement: string, run: () => Result) => Result) | undefined;
+}
+
+/** Lasts as long as the application's schema: the triggers that capture name its columns. */
+export class WorkConnection {
   readonly db: Database.Database;
   readonly schema: Schema;
-  /** On this connection: sees what the branch did. */
+  readonly options: WorkOptions;
+  /** Sees what the branch did. */
   readonly rows: Rows;
-  /** On another: sees what is committed. */
-  readonly committed: Rows;
+  /** Writes without triggers and foreign keys. */
+  readonly bare: Rows;
   readonly capture: Capture;
   readonly reentry: Reentry;
   readonly analyst: Analyst;
   readonly lock: WriteLock;
-  rollback(): void;
-  /** Around one branch. */
-  readonly savepoint: { begin(): void; undo(): void };
-  /** What last_insert_rowid() says is the connection's in SQLite; here it is the branch's. */
-  lastInsertRowid(): bigint;
-  setLastInsertRowid(rowid: bigint): void;
-  close(): void;
-}
+  /** The schema version under which it can be used; null: none before `renew`. */
+  version: number | null = null;
+  /** Those of the analyst, which only compile, and `db`. */
+  private readonly connections: Database.Database[] = [];
 
-/**
- * Lasts for one schema version: triggers that capture name the columns of that version.
- *
- * @param busyMs how long to wait for a writer outside nemcon
- */
-export function openWorkConnection(file: string, busyMs: number): WorkConnection {
-  const db = new SqliteDatabase(file, { timeout: busyMs });
-  const plain = new SqliteDatabase(file, { timeout: busyMs });
-  try {
-    for (const pragma of [
-      "foreign_keys = ON",
-      // Without it, rows that REPLACE deletes fire no trigger and would be missed.
-      "recursive_triggers = ON",
+  constructor(options: WorkOptions, schema: Schema) {
+    this.options = options;
+    this.schema = schema;
+    try {
+      this.db = this.connect(options.foreignKeys === "off" ? "off" : "on");
       // Spilled pages would reach the write-ahead log of a transaction that is always rolled back.
-      "cache_spill = OFF",
-      "wal_autocheckpoint = 0",
-      "temp_store = MEMORY",
-    ])
-      db.pragma(pragma);
-    // A branch's own locks say what it may write; here the guards would refuse what it holds itself.
-    if (hasGuards(plain)) hideTriggers(plain, GUARDS);
-    plain.pragma("query_only = ON");
-    plain.pragma("foreign_keys = OFF");
-    const schema = readSchema(plain);
-    const reentry = new Reentry(db, schema);
-    if (hasGuards(db) || reentry.isNeeded) hideTriggers(db, GUARDS, () => reentry.rewrite());
-    const capture = new Capture(db, schema);
-    // An insert here sets what last_insert_rowid() says.
-    db.exec("CREATE TEMP TABLE nemcon_last(id INTEGER PRIMARY KEY)");
-    const rollbackAll = db.prepare("ROLLBACK");
-    const [savepoint, rollback, release] = ["SAVEPOINT", "ROLLBACK TO", "RELEASE"].map((word) =>
-      db.prepare(`${word} nemcon_branch`),
-    );
-    const last = db.prepare<[], bigint>("SELECT last_insert_rowid()").pluck().safeIntegers(true);
-    const setLast = db.prepare<[bigint]>("INSERT OR REPLACE INTO temp.nemcon_last(id) VALUES (?)");
-    return {
-      db,
-      schema,
-      rows: new Rows(db),
-      committed: new Rows(plain),
-      capture,
-      reentry,
-      analyst: new Analyst(plain, db, schema),
-      lock: new WriteLock(db),
-      rollback: () => {
-        rollbackAll.run();
-      },
-      savepoint: {
-        begin: () => savepoint?.run(),
-        undo: () => {
-          rollback?.run();
-          release?.run();
-        },
-      },
-      lastInsertRowid: () => last.get() ?? 0n,
-      setLastInsertRowid: (rowid) => {
-        if (last.get() !== rowid) setLast.run(rowid);
-      },
-      close: () => {
-        db.close();
-        plain.close();
-      },
+      this.db.exec("PRAGMA cache_spill = OFF; PRAGMA wal_autocheckpoint = 0; PRAGMA temp_store = MEMORY");
+      // An insert here sets what last_insert_rowid() and changes() say.
+      this.db.exec("CREATE TEMP TABLE nemcon_last(id INTEGER PRIMARY KEY)");
+      this.rows = new Rows(this.db);
+      this.bare = new Rows(this.db, true);
+      this.reentry = new Reentry(this.db, schema);
+      this.capture = new Capture(this.db, schema);
+      this.analyst = new Analyst(this.connect("off"), this.connect("on"), schema, options);
+      this.lock = new WriteLock(this.db);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  private connect(foreignKeys: "on" | "off"): Database.Database {
+    const db = new SqliteDatabase(this.options.file, { timeout: this.options.busyMs });
+    this.connections.push(db);
+    return db.exec(`PRAGMA foreign_keys = ${foreignKeys}; PRAGMA recursive_triggers = ON`);
+  }
+
+  /**
+   * Reads the schema without guards, which would refuse what a branch holds itself, and without index triggers.
+   *
+   * @param version the file's schema version. If that has changed again, the connection stays unusable
+   * @throws SQLite's error where another program keeps the file locked
+   */
+  renew(version: number): void {
+    const isHidden = (name: string): boolean => isGuard(name) || this.schema.indexTriggers.includes(name);
+    const rewrite = (): void => {
+      if (schemaVersion(this.db) !== version) return;
+      this.reentry.rewrite();
+      addBareTables(this.db, this.schema);
     };
-  } catch (error) {
-    db.close();
-    plain.close();
-    throw error;
+    const versions = this.connections.map((db) => hideTriggers(db, isHidden, db === this.db ? rewrite : undefined));
+    this.version = versions.every((each) => each === version) ? version : null;
+  }
+
+  rollback(): void {
+    this.bare.prepare("ROLLBACK").run();
+  }
+
+  beginBranch(): void {
+    this.bare.prepare("SAVEPOINT nemcon_branch").run();
+  }
+
+  undoBranch(): void {
+    this.bare.prepare("ROLLBACK TO nemcon_branch").run();
+    this.bare.prepare("RELEASE nemcon_branch").run();
+  }
+
+  /** What last_insert_rowid() says is the connection's in SQLite; here it is the branch's. */
+  lastInsertRowid(): bigint {
+    return this.bare.prepare("SELECT last_insert_rowid()").get()?.[0] as bigint;
+  }
+
+  setLastInsertRowid(rowid: bigint): void {
+    if (this.lastInsertRowid() !== rowid) this.bare.prepare("REPLACE INTO temp.nemcon_last VALUES (?)").run(rowid);
+  }
+
+  /** Makes changes() say this, by a statement that changes so many rows. */
+  setChanges(count: number): void {
+    const repeat = "WITH RECURSIVE n AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT ?)";
+    this.bare.prepare(`${repeat} REPLACE INTO temp.nemcon_last SELECT last_insert_rowid() FROM n`).run(count);
+  }
+
+  close(): void {
+    for (const db of this.connections) db.close();
   }
 }

@@ -16,7 +16,7 @@ import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
 import type { BranchSoFar, Done, Failed } from "./attempt.ts";
 import { ChangedKeys } from "./changed-keys.ts";
 import { unmetBy, sizeOf } from "../../../sql/results.ts";
-import { codeOf } from "../statements/failure.ts";
+import { codeOf, failureOf } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
 import { type ChangedRow, effectOf, locksOfPoint } from "../rows/footprint.ts";
@@ -28,6 +28,7 @@ import { bind, type Bound } from "../statements/parameters.ts";
 import { isKey, type NewValue, type Plan, planOf, type Source } from "../statements/plan.ts";
 import { type Operand, valueOf } from "../statements/comparisons.ts";
 import { type Point, pointOf } from "../statements/point.ts";
+import { parseSavepoint } from "../statements/savepoint.ts";
 import { bindings } from "../statements/reads.ts";
 import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
 import type { Column, Schema, Table } from "../statements/schema.ts";
@@ -92,6 +93,22 @@ export class Planner {
       if (!isOfStatement(error)) throw error;
       return null;
     }
+  }
+
+  /** Analyses the statements that are new. An error is left to the call that has the statement. */
+  analyseAll(works: readonly (ResolvedWork | null)[]): void {
+    for (const work of works)
+      for (const operation of work?.operations ?? [])
+        try {
+          if (
+            operation.kind === "sql" &&
+            !this.known.has(operation.statement) &&
+            parseSavepoint(operation.statement) === null
+          )
+            this.find(operation);
+        } catch (error) {
+          failureOf(error);
+        }
   }
 
   /**
@@ -173,23 +190,22 @@ export class Planner {
   }
 
   private make(operation: SqlOperation): Known {
-    const { analyst, schema, committed } = this.work;
+    const { analyst, schema } = this.work;
     const text = operation.statement;
     const statement = analyst.parse(text);
-    const analysis = analyst.analyse(text, statement, bind(operation, statement.tokens));
+    const analysis = analyst.analyse(text, statement);
     const pattern = analyst.pattern(statement);
     const known = { ready: null, sharing: sharingOf(statement, analysis, schema, pattern) };
     const plan = planOf(statement, analysis, schema, pattern);
     if (plan === null) return known;
     const prepared = this.rows.prepare(plan.kind === "select" ? text : plan.sql);
-    const own = committed.prepare(text);
-    const columns = own.reader ? own.columns().map((column) => column.name) : [];
+    const columns = analyst.columnsOf(text);
     return { ...known, ready: { statement, plan, prepared, columns, update: updateByRowid(plan) } };
   }
 }
 
 function updateByRowid(plan: Plan): UpdateByRowid | null {
-  if (plan.kind !== "update" || plan.returning !== null) return null;
+  if (plan.kind !== "update" || plan.returning !== null || plan.table.indexing !== null) return null;
   const { unique, foreignKeys } = plan.table;
   const isSet = (column: number): boolean => plan.sets.some((set) => set.column === column);
   if (unique.some(({ whole, columns }) => whole || columns.some(isSet))) return null;
@@ -228,6 +244,7 @@ class PlannedAttempt {
 
   run(operations: readonly DatabaseOperation[]): Done | Failed | null {
     let isForUpdate = false;
+    let { lastChanges } = this.before;
     for (const operation of operations) {
       // What it would ask for is not known, and it should not run twice.
       if (operation.kind === "function") return null;
@@ -244,8 +261,10 @@ class PlannedAttempt {
           code: "",
           looked: this.looked,
           written: this.written(known),
+          reached: new Set(),
         };
       this.results.push(result);
+      if (known.statement.verb !== "select") lastChanges = result.rowsAffected;
     }
     const { changes } = this.before;
     const { rows, signatures, locks } = effectOf(
@@ -262,6 +281,7 @@ class PlannedAttempt {
       },
       locks,
       lastInsertRowid: this.lastInsertRowid,
+      lastChanges,
       brokenKey: null,
       isForUpdate,
     };

@@ -26,7 +26,6 @@ export function run(
 ): OperationResult {
   const prepared = work.rows.prepare(operation.statement);
   const parameters = bindings(bound);
-  work.reentry.reset();
   if (!prepared.reader) {
     const { changes } = prepared.run(...parameters);
     stillInside(work);

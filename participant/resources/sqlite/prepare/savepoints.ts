@@ -87,7 +87,12 @@ class Stretches {
   private attempt(stretch: readonly DatabaseOperation[]): Done | Failed {
     const outcome = attempt(this.work, this.committed, this.soFar, stretch, this.budget);
     if (!outcome.ok) return { ...outcome, looked: [...this.locks, ...outcome.looked] };
-    this.soFar = { ...this.soFar, changes: outcome.changes, lastInsertRowid: outcome.lastInsertRowid };
+    this.soFar = {
+      ...this.soFar,
+      changes: outcome.changes,
+      lastInsertRowid: outcome.lastInsertRowid,
+      lastChanges: outcome.lastChanges,
+    };
     this.results.push(...outcome.results);
     this.locks = [...this.locks, ...outcome.locks];
     this.isForUpdate ||= outcome.isForUpdate;
@@ -103,7 +108,7 @@ class Stretches {
       this.results.push(NO_ROWS);
       return null;
     } catch (error) {
-      return { ok: false, ...failureOf(error), looked: this.locks, written: new Set() };
+      return { ok: false, ...failureOf(error), looked: this.locks, written: new Set(), reached: new Set() };
     }
   }
 

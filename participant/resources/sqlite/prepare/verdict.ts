@@ -3,7 +3,7 @@
 import type { AbortReason, TransactionId } from "../../../../protocols/index.ts";
 import type { Failed } from "./attempt.ts";
 import { describe, type Clash, type Lock, type LockTable, tableLock } from "../rows/locks.ts";
-import { familyOf, type Schema } from "../statements/schema.ts";
+import type { Schema } from "../statements/schema.ts";
 
 export interface Obstacle {
   readonly holders: readonly TransactionId[];
@@ -30,8 +30,8 @@ function hangsOnKeys({ code }: Failed): boolean {
 }
 
 /** What has to stay as it is for the call to fail again. */
-export function locksOfFailure(failed: Failed, schema: Schema): readonly Lock[] {
-  const tables = hangsOnKeys(failed) ? familyOf(schema, failed.written) : failed.written;
+export function locksOfFailure(failed: Failed): readonly Lock[] {
+  const tables = hangsOnKeys(failed) ? failed.reached : failed.written;
   return [...failed.looked, ...[...tables].map((table) => tableLock(table, "read"))];
 }
 
@@ -52,8 +52,7 @@ export function obstacleBehind(
     for (const id of tables) for (const holder of locks.othersOn(owner, id, "free")) holders.add(holder);
   }
   if (hangsOnKeys(failed))
-    for (const id of familyOf(schema, failed.written))
-      for (const holder of locks.othersOn(owner, id, "change")) holders.add(holder);
+    for (const id of failed.reached) for (const holder of locks.othersOn(owner, id, "change")) holders.add(holder);
   if (holders.size === 0) return null;
   return {
     holders: [...holders],

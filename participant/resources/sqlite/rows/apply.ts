@@ -3,22 +3,41 @@
 import type Database from "better-sqlite3";
 import { isError } from "../../../../runtime/errors/index.ts";
 import { codeOf, isUncomputable, isUnreadable } from "../statements/failure.ts";
+import type { SqliteBranch } from "./branch.ts";
 import { checkForeignKeys } from "./foreign-keys.ts";
 import { counted, differenceFrom, needsMore, writeImages } from "./images.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import type { FullRow, Rows } from "./rows.ts";
 import type { Schema } from "../statements/schema.ts";
 
+/** Why a branch can't be applied. */
+export interface Misfit {
+  readonly detail: string;
+  /** A search index refuses one of its rows. Otherwise another program has written what is in the way. */
+  readonly isOfIndex: boolean;
+}
+
+type Applied = Pick<SqliteBranch, "changes" | "ignoresForeignKeys">;
+
+/** Whether applying the changes fires index triggers, which may fail whatever the branch has locked. */
+export function firesIndexTriggers(schema: Schema, { signatures }: Changes): boolean {
+  return schema.indexTriggers.length > 0 && signatures.keys().some((id) => schema.tables.get(id)?.indexing);
+}
+
+export function outsideMisfit(detail: string | null | undefined): Misfit | null {
+  return typeof detail === "string" ? { detail, isOfIndex: false } : null;
+}
+
 /**
  * Someone outside wrote to the file: each locked row, unique value and parent is looked at first.
  *
  * @returns what was found changed, for people, and then nothing was applied; null: applied
  */
-export function applyChecked(db: Database.Database, rows: Rows, schema: Schema, changes: Changes): string | null {
-  const difference = differenceFrom(rows, schema, changes);
-  if (difference !== null) return difference;
+export function applyChecked(db: Database.Database, rows: Rows, schema: Schema, branch: Applied): Misfit | null {
+  const difference = differenceFrom(rows, schema, branch.changes);
+  if (difference !== null) return outsideMisfit(difference);
   db.exec("SAVEPOINT nemcon_apply");
-  const found = tryApply(rows, schema, changes);
+  const found = tryApply(rows, schema, branch);
   if (found !== null) db.exec("ROLLBACK TO nemcon_apply");
   db.exec("RELEASE nemcon_apply");
   return found;
@@ -29,10 +48,10 @@ export function applyChecked(db: Database.Database, rows: Rows, schema: Schema, 
  *
  * @returns what would be in the way of its commit, for people; null: nothing
  */
-export function misfitOf(db: Database.Database, rows: Rows, schema: Schema, changes: Changes): string | null {
+export function misfitOf(db: Database.Database, rows: Rows, schema: Schema, branch: Applied): Misfit | null {
   db.exec("SAVEPOINT nemcon_trial");
   try {
-    return applyChecked(db, rows, schema, changes);
+    return applyChecked(db, rows, schema, branch);
   } finally {
     // After a page that can't be read SQLite ends the transaction by itself.
     if (db.inTransaction) db.exec("ROLLBACK TO nemcon_trial; RELEASE nemcon_trial");
@@ -48,7 +67,7 @@ export function misfitOf(db: Database.Database, rows: Rows, schema: Schema, chan
 export function unreadableFor(db: Database.Database, rows: Rows, schema: Schema, changes: Changes): string | null {
   try {
     db.exec("BEGIN IMMEDIATE");
-    applyChecked(db, rows, schema, changes);
+    applyChecked(db, rows, schema, { changes, ignoresForeignKeys: false });
     return null;
   } catch (error) {
     return isUnreadable(error) ? error.message : null;
@@ -57,18 +76,25 @@ export function unreadableFor(db: Database.Database, rows: Rows, schema: Schema,
   }
 }
 
-function tryApply(rows: Rows, schema: Schema, changes: Changes): string | null {
+function tryApply(rows: Rows, schema: Schema, { changes, ignoresForeignKeys }: Applied): Misfit | null {
   try {
     const before = changes.rows.map((row) => rowBefore(rows, schema, row));
-    counted(rows, () => writeImages(rows, schema, [changes]));
-    return brokenKeyOf(rows, schema, changes, before);
+    counted(rows, schema, () => writeImages(rows, schema, [changes]));
+    return ignoresForeignKeys ? null : outsideMisfit(brokenKeyOf(rows, schema, changes, before));
   } catch (error) {
+    if (!isError(error)) throw error;
+    const code = codeOf(error);
+    if (firesIndexTriggers(schema, changes) && INDEX_FAILURES.test(code))
+      return { detail: `${error.message} (${code})`, isOfIndex: true };
     // A value that the branch had reserved, or a rule that is new.
-    if (isError(error) && codeOf(error).startsWith("SQLITE_CONSTRAINT")) return error.message;
-    if (isUncomputable(error)) return needsMore(error);
+    if (code.startsWith("SQLITE_CONSTRAINT")) return outsideMisfit(error.message);
+    if (isUncomputable(error)) return outsideMisfit(needsMore(error));
     throw error;
   }
 }
+
+/** A full-text index that lacks a row of its table calls itself corrupt when that row is deleted. */
+const INDEX_FAILURES = /^SQLITE_(CONSTRAINT|CONSTRAINT_PRIMARYKEY|MISMATCH|TOOBIG|ERROR|CORRUPT_VTAB)$/;
 
 /** An image lacks generated columns, and one of them may be a parent key. */
 function rowBefore(rows: Rows, schema: Schema, row: RowChange): FullRow | null {

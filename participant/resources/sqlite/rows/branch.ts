@@ -48,6 +48,10 @@ export interface SqliteBranch {
   /** Tables were changed since it was prepared: others may have locks that it could not know of. */
   isFollowing: boolean;
   lastInsertRowid: bigint;
+  /** How many rows its last INSERT, UPDATE or DELETE changed; null: it has run none. */
+  lastChanges: number | null;
+  /** It has voted under `foreignKeys: off`, which holds for its commit even if the setting has changed since. */
+  ignoresForeignKeys: boolean;
   /** The deferred foreign key that was broken when its last call ended, in words; null: none was. */
   brokenKey: string | null;
   /** The outside counter under which its rows were last seen unchanged; null: never in this process. */
@@ -75,6 +79,8 @@ export function newBranch(): SqliteBranch {
     held: null,
     isFollowing: false,
     lastInsertRowid: 0n,
+    lastChanges: null,
+    ignoresForeignKeys: false,
     brokenKey: null,
     seenAt: null,
     outsideWrite: null,

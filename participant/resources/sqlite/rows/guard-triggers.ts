@@ -16,12 +16,10 @@ import {
   type ForeignKey,
   has,
   isNumeric,
-  readSchema,
   type Schema,
-  schemaVersion,
   type Table,
 } from "../statements/schema.ts";
-import { isSymbol, nameOf, quoteName, tokensOf } from "../../../sql/tokens.ts";
+import { isSymbol, nameOf, quoteName, quoteText, tokensOf } from "../../../sql/tokens.ts";
 
 /** What an application is told. SQLite takes no expression here before 3.47, so it names no row. */
 function refusal(table: string): string {
@@ -42,36 +40,50 @@ export function writeCountKey(table: string): string {
   return `writes ${table}`;
 }
 
+export function countingSql(table: string): string {
+  return `INSERT INTO nemcon_meta VALUES (${quoteText(writeCountKey(table))}, 1) ON CONFLICT (key) DO UPDATE SET value = value + 1`;
+}
+
 /** A condition on `sqlite_schema`: nemcon's own triggers. */
 export const GUARDS = "type = 'trigger' AND name LIKE 'nemcon\\_guard\\_%' ESCAPE '\\'";
 
+/** The row of `nemcon_meta` that lists the tables which branches have used, as JSON. It outlasts a copy of such a table. */
+const USED_TABLES = "used tables";
+
 /**
- * Makes the file's triggers those that its tables need: none is left of what was renamed or rebuilt.
+ * Gives triggers to these tables and to all that branches have used before, and to no others. None is left of what was
+ * renamed or rebuilt.
  *
- * @returns the schema version that they are for
- * @throws SQLite's error where another program keeps the file locked
+ * @param db within a write transaction
+ * @returns the tables that have triggers now
  */
-export function installGuards(file: string, busyMs: number): number {
-  return withFile(file, busyMs, (db) => {
-    const wanted = triggersOf(readSchema(db));
-    const found = guardsIn(db);
-    const stale = [...found].filter(([name, sql]) => wanted.get(name) !== sql);
-    for (const [name] of stale) db.exec(`DROP TRIGGER main.${quoteName(name)}`);
-    if (!hasHeld(db)) db.exec(HELD);
-    for (const [name, sql] of wanted) if (found.get(name) !== sql) db.exec(sql);
-  });
+export function installGuards(db: Database.Database, schema: Schema, needed: Iterable<string>): Set<string> {
+  const listed = db
+    .prepare<[string], string>(
+      "SELECT each.value FROM main.nemcon_meta AS meta, json_each(meta.value) AS each WHERE meta.key = ?",
+    )
+    .pluck()
+    .all(USED_TABLES);
+  const used = new Set([...listed, ...needed]);
+  if (used.size > listed.length)
+    db.prepare("REPLACE INTO main.nemcon_meta VALUES (?, ?)").run(USED_TABLES, JSON.stringify([...used]));
+  const tables = [...used].flatMap((id) => schema.tables.get(id) ?? []);
+  const wanted = new Map(tables.flatMap((table) => [...triggersOf(schema, table)]));
+  const found = guardsIn(db);
+  for (const [name, sql] of found) if (wanted.get(name) !== sql) db.exec(`DROP TRIGGER main.${quoteName(name)}`);
+  if (!hasHeld(db)) db.exec(HELD);
+  for (const [name, sql] of wanted) if (found.get(name) !== sql) db.exec(sql);
+  return used;
 }
 
 /** @returns how many triggers there were */
 export function removeGuards(file: string, busyMs: number): number {
-  let count = 0;
-  withFile(file, busyMs, (db) => {
+  return withFile(file, busyMs, (db) => {
     const found = guardsIn(db);
-    count = found.size;
     for (const name of found.keys()) db.exec(`DROP TRIGGER main.${quoteName(name)}`);
     db.exec("DROP TABLE IF EXISTS main.nemcon_held");
+    return found.size;
   });
-  return count;
 }
 
 /** Whether the file has any of nemcon's triggers, or the table that they read. */
@@ -79,18 +91,14 @@ export function hasGuards(db: Database.Database): boolean {
   return hasHeld(db) || guardsIn(db).size > 0;
 }
 
-function withFile(file: string, busyMs: number, change: (db: Database.Database) => void): number {
+/** Runs a write transaction on a new connection. @throws SQLite's error where another program keeps the file locked */
+export function withFile<Result>(file: string, busyMs: number, change: (db: Database.Database) => Result): Result {
   const db = new SqliteDatabase(file, { timeout: busyMs, fileMustExist: true });
   try {
     // Nobody is told anything on the strength of this transaction; the next forced write makes it durable too.
     db.pragma("synchronous = NORMAL");
     db.pragma("wal_autocheckpoint = 0");
-    return db
-      .transaction(() => {
-        change(db);
-        return schemaVersion(db);
-      })
-      .immediate();
+    return db.transaction(() => change(db)).immediate();
   } finally {
     db.close();
   }
@@ -107,39 +115,42 @@ export function hasHeld(db: Database.Database): boolean {
   return db.prepare("SELECT 1 FROM main.sqlite_schema WHERE name = 'nemcon_held'").get() !== undefined;
 }
 
-/** The triggers that the tables need, by name. */
-function triggersOf(schema: Schema): Map<string, string> {
+const knownTriggers = new WeakMap<Table, Map<string, string>>();
+
+/** The triggers that a table needs, by name. */
+function triggersOf(schema: Schema, table: Table): Map<string, string> {
+  const known = knownTriggers.get(table);
+  if (known !== undefined) return known;
   const triggers = new Map<string, string>();
-  for (const table of schema.tables.values()) {
-    // BEFORE, since a trigger of the application can keep later AFTER triggers from running.
-    for (const event of ["INSERT", "UPDATE", "DELETE"]) {
-      const name = `nemcon_guard_count_${event}_${table.id}`.toLowerCase();
-      triggers.set(
-        name,
-        `CREATE TRIGGER ${quoteName(name)} BEFORE ${event} ON ${quoteName(table.name)} BEGIN INSERT INTO nemcon_meta VALUES (${quoteText(writeCountKey(table.id))}, 1) ON CONFLICT (key) DO UPDATE SET value = value + 1; END`,
-      );
-    }
-    if (!table.isGuarded) continue;
-    const add = (when: string, event: string, conditions: readonly string[]): void => {
-      if (conditions.length === 0) return;
-      const name = `nemcon_guard_${when}_${event}_${table.id}`.toLowerCase();
-      triggers.set(
-        name,
-        `CREATE TRIGGER ${quoteName(name)} ${when} ${event} ON ${quoteName(table.name)} WHEN ${outlivingColumns(table, conditions.join(" OR "))} BEGIN SELECT RAISE(ABORT, ${quoteText(refusal(table.name))}); END`,
-      );
-    };
-    const [old, next] = [heldRow(table, "OLD"), heldRow(table, "NEW")];
-    const comes = [...takenValues(table), ...leavingParents(schema, table)];
-    const replaced = replacedParents(schema, table);
-    add("BEFORE", "INSERT", replaced);
-    // Only afterwards is a rowid known that SQLite chose.
-    add("AFTER", "INSERT", [next, ...comes]);
-    add("BEFORE", "UPDATE", [old, next, ...comes, ...replaced, ...neededKeys(schema, table, true)]);
-    // Before an UPDATE, NEW may lack a generated value, or the default that replaces a NULL.
-    if (table.stored.length < table.columns.length || has(table.tokens, "ON", "CONFLICT", "REPLACE"))
-      add("AFTER", "UPDATE", comes);
-    add("BEFORE", "DELETE", [old, ...neededKeys(schema, table, false)]);
+  knownTriggers.set(table, triggers);
+  // BEFORE, since a trigger of the application can keep later AFTER triggers from running.
+  for (const event of ["INSERT", "UPDATE", "DELETE"]) {
+    const name = `nemcon_guard_count_${event}_${table.id}`.toLowerCase();
+    triggers.set(
+      name,
+      `CREATE TRIGGER ${quoteName(name)} BEFORE ${event} ON ${quoteName(table.name)} BEGIN ${countingSql(table.id)}; END`,
+    );
   }
+  if (!table.isGuarded) return triggers;
+  const add = (when: string, event: string, conditions: readonly string[]): void => {
+    if (conditions.length === 0) return;
+    const name = `nemcon_guard_${when}_${event}_${table.id}`.toLowerCase();
+    triggers.set(
+      name,
+      `CREATE TRIGGER ${quoteName(name)} ${when} ${event} ON ${quoteName(table.name)} WHEN ${outlivingColumns(table, conditions.join(" OR "))} BEGIN SELECT RAISE(ABORT, ${quoteText(refusal(table.name))}); END`,
+    );
+  };
+  const [old, next] = [heldRow(table, "OLD"), heldRow(table, "NEW")];
+  const comes = [...takenValues(table), ...leavingParents(schema, table)];
+  const replaced = replacedParents(schema, table);
+  add("BEFORE", "INSERT", replaced);
+  // Only afterwards is a rowid known that SQLite chose.
+  add("AFTER", "INSERT", [next, ...comes]);
+  add("BEFORE", "UPDATE", [old, next, ...comes, ...replaced, ...neededKeys(schema, table, true)]);
+  // Before an UPDATE, NEW may lack a generated value, or the default that replaces a NULL.
+  if (table.stored.length < table.columns.length || has(table.tokens, "ON", "CONFLICT", "REPLACE"))
+    add("AFTER", "UPDATE", comes);
+  add("BEFORE", "DELETE", [old, ...neededKeys(schema, table, false)]);
   return triggers;
 }
 
@@ -291,8 +302,4 @@ function comparisonFor({ tables }: Schema, key: ForeignKey): typeof sameKey {
       : !isNumeric(from) && isNumeric(to);
   });
   return converts ? sameNumber : sameKey;
-}
-
-function quoteText(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
 }

@@ -7,35 +7,81 @@
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { SqliteBranch } from "./branch.ts";
-import { hasHeld, installGuards } from "./guard-triggers.ts";
+import { countingSql, hasHeld, installGuards, withFile } from "./guard-triggers.ts";
 import { HeldKeys, valuesHeld } from "./held.ts";
 import { subjectOf, type Lock, type LockTable } from "./locks.ts";
 import { unpackRedo } from "./redo.ts";
+import { outsideCounter } from "../snapshot.ts";
 import type { UpdateBranch } from "./updates.ts";
-import { type Schema, schemaVersion } from "../statements/schema.ts";
+import { readSchema, type Schema, schemaVersion } from "../statements/schema.ts";
+
+export interface GuardOptions {
+  readonly file: string;
+  readonly hasForeignKeys: boolean;
+  /** The locks of all open branches. */
+  readonly locks: () => Iterable<Lock>;
+}
 
 export class Guards {
   readonly held: HeldKeys;
-  private readonly file: string;
+  private readonly options: GuardOptions;
   private readonly journal: Database.Database;
-  /** The schema version that the triggers are for; null: not looked at yet. */
-  private version: number | null = null;
+  /** The schema as the application last left it, and its version with the triggers for `tables`; null: not looked at yet. */
+  private installed: { readonly schema: Schema; readonly version: number; readonly tables: Set<string> } | null = null;
+  /** Tables that statements have reached since, each with the file's count of outside commits at that time. */
+  private readonly missing = new Map<string, number>();
+  private readonly outside: () => number;
 
-  constructor(file: string, journal: Database.Database) {
+  constructor(options: GuardOptions, journal: Database.Database) {
     this.held = new HeldKeys(journal);
-    this.file = file;
+    this.outside = outsideCounter(journal);
+    this.options = options;
     this.journal = journal;
   }
 
-  /** Whether the triggers are those that the file's tables need. */
+  /** Whether no other program has changed the schema since the triggers were installed. */
   areCurrent(): boolean {
-    return schemaVersion(this.journal) === this.version;
+    return schemaVersion(this.journal) === this.installed?.version;
+  }
+
+  /** The same object for as long as only nemcon's triggers change. @returns null: another program has made that version */
+  schemaAt(version: number): Schema | null {
+    return version === this.installed?.version ? this.installed.schema : null;
+  }
+
+  /** Whether all tables that statements have reached have their triggers. */
+  get areComplete(): boolean {
+    return this.missing.size === 0;
+  }
+
+  /** Whether the table's count has all outside writes since a branch first reached it, if the triggers are current. */
+  counts(table: string): boolean {
+    return this.installed?.tables.has(table) === true || this.missing.get(table) === this.outside();
+  }
+
+  /** The next `install` gives these tables their triggers. */
+  require(tables: ReadonlySet<string>): void {
+    for (const table of tables)
+      if (this.installed?.tables.has(table) !== true && !this.missing.has(table))
+        this.missing.set(table, this.outside());
   }
 
   /** Outside any transaction of this process. @throws SQLite's error where another program keeps the file locked */
   install(busyMs?: number): void {
-    if (this.areCurrent()) return;
-    this.version = installGuards(this.file, busyMs ?? busyMsOf(this.journal));
+    if (this.areComplete && this.areCurrent()) return;
+    const { file, hasForeignKeys, locks } = this.options;
+    this.installed = withFile(file, busyMs ?? busyMsOf(this.journal), (db) => {
+      // A function shows its tables only by running, so it has read them already. Any commit since may have written to them.
+      for (const table of this.missing.keys()) if (!this.counts(table)) db.exec(countingSql(table));
+      const known = this.schemaAt(schemaVersion(db));
+      const schema = known ?? readSchema(db, hasForeignKeys);
+      const tables = installGuards(db, schema, [
+        ...this.missing.keys(),
+        ...(known === null ? tablesBehind(locks(), schema) : []),
+      ]);
+      return { schema, tables, version: schemaVersion(db) };
+    });
+    this.missing.clear();
     // Whoever changed the schema may have emptied the table, or taken it away.
     this.held.isUnknown = true;
   }
@@ -73,6 +119,20 @@ export class Guards {
       if (branch.phase === "prepared" && branch.outsideWrite === null) this.hold(branch, schema, locks.of(transaction));
     this.journal.transaction(() => this.write()).immediate();
   }
+}
+
+/** The tables whose writers could get in the way of these locks, also by foreign keys that are newer than the locks. */
+function tablesBehind(locks: Iterable<Lock>, schema: Schema): Set<string> {
+  const tables = new Set<string>();
+  for (const lock of locks) {
+    const table = schema.tables.get(subjectOf(lock)?.table ?? "");
+    if (table === undefined) continue;
+    tables.add(table.id);
+    if (lock.mode !== "change") continue;
+    for (const { parent } of table.foreignKeys) tables.add(parent);
+    for (const { child } of table.referencedBy) tables.add(child);
+  }
+  return tables;
 }
 
 /** How long the journal's connection waits for another writer: nothing of a turn can go on before that one ends. */

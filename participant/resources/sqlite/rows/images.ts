@@ -81,12 +81,16 @@ function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonl
 
 /**
  * What `write` says that it changed, against what SQLite counted. More: a trigger or a cascade ran on a
- * connection that must have none. Fewer: a row was not where it was seen.
+ * connection that must have none. Fewer: a row was not where it was seen. A search index adds writes of its own to SQLite's
+ * total, at times of its own. So beside one only direct changes count, and the connection has to prove that it fires no other triggers.
  */
-export function counted(rows: Rows, write: () => number): void {
-  const start = rows.totalChanges();
+export function counted(rows: Rows, schema: Schema, write: () => number): void {
+  const hasIndexes = schema.indexTriggers.length > 0;
+  const count = (): number => (hasIndexes ? rows.directChanges : Number(rows.totalChanges()));
+  const start = count();
   const expected = write();
-  const changed = Number(rows.totalChanges() - start);
+  const changed = count() - start;
+  if (hasIndexes && !rows.areTriggersHidden()) throw new Error("images were written on a connection with triggers");
   if (changed !== expected) throw new Error(`${expected} row(s) were to change and ${changed} did`);
 }
 
@@ -106,7 +110,12 @@ function fixedColumns(table: Table): ReadonlySet<number> | null {
   const known = fixedOf.get(table);
   if (known !== undefined) return known.fixed;
   const isWhole = table.unique.some((index) => index.whole || index.columns.some((at) => table.columns[at]?.generated));
-  const columns = [...table.key, ...table.unique.flatMap((index) => index.columns), table.rowidColumn ?? -1];
+  const columns = [
+    ...table.key,
+    ...table.unique.flatMap((index) => index.columns),
+    table.rowidColumn ?? -1,
+    ...(table.indexing?.unfollowed ?? []),
+  ];
   const fixed = isWhole ? null : new Set(columns.map((at) => table.stored.indexOf(at)));
   fixedOf.set(table, { fixed });
   return fixed;

@@ -31,6 +31,8 @@ export interface Changes {
 export interface VoteTurn {
   readonly began: number;
   readonly votedAtOnce: boolean;
+  /** The branch has voted under `foreignKeys: off`. */
+  readonly ignoresForeignKeys?: boolean;
 }
 
 export interface Redo extends Changes, VoteTurn {
@@ -49,10 +51,12 @@ export interface KeyMark {
 
 export const noChanges: Changes = { signatures: new Map(), rows: [], marks: new Map() };
 
-const VERSION = 7;
+/** A redo has the newer version only if it needs that, so that an earlier release can finish all other branches. */
+const PLAIN_VERSION = 7;
+const VERSION = 8;
 
 /** The flags of a redo. ofUpdate: no locks are listed; it has those of its only row, and of its idempotency key. */
-const flags = { votedAtOnce: 1, ofUpdate: 2 } as const;
+const flags = { votedAtOnce: 1, ofUpdate: 2, ignoresForeignKeys: 4 } as const;
 
 /** How a row is packed: of an update, the columns that differ. */
 const shape = { none: 0, insert: 1, delete: 2, whole: 3, update: 4 } as const;
@@ -137,17 +141,13 @@ const out = new Writer();
 export function packRedo(
   changes: Changes,
   locks: readonly Lock[],
-  { began, votedAtOnce }: VoteTurn,
+  vote: VoteTurn,
   own: readonly TableChange[] = [],
   rank = 0,
 ): Buffer {
-  out.clear();
+  writeHead(vote, 0);
   const tables = changes.signatures.size > 1 ? [...changes.signatures.keys()] : null;
-  out
-    .byte(VERSION)
-    .varint(began)
-    .byte(votedAtOnce ? flags.votedAtOnce : 0)
-    .varint(changes.signatures.size);
+  out.varint(changes.signatures.size);
   changes.signatures.forEach(writeSignature);
   out.varint(changes.rows.length);
   for (const row of changes.rows) {
@@ -162,6 +162,15 @@ export function packRedo(
   writeTableChanges(out, own);
   if (rank > 0) out.varint(rank);
   return out.take();
+}
+
+function writeHead({ began, votedAtOnce, ignoresForeignKeys = false }: VoteTurn, more: number): void {
+  const flagged = more + (votedAtOnce ? flags.votedAtOnce : 0) + (ignoresForeignKeys ? flags.ignoresForeignKeys : 0);
+  out.clear();
+  out
+    .byte(flagged < flags.ignoresForeignKeys ? PLAIN_VERSION : VERSION)
+    .varint(began)
+    .byte(flagged);
 }
 
 function writeSignature(signature: string, table: string): void {
@@ -181,14 +190,10 @@ export function locksOfUpdate(table: string, [rowid = null]: RowKey): readonly L
 export function packUpdate(
   { table, key, after, columns }: RowUpdate,
   before: Image,
-  began: number,
+  vote: VoteTurn,
   used: KeyMark | null,
 ): Buffer {
-  out.clear();
-  out
-    .byte(VERSION)
-    .varint(began)
-    .byte(flags.votedAtOnce + flags.ofUpdate);
+  writeHead(vote, flags.ofUpdate);
   out.varint(1).text(table.id).usualText(table.signature);
   out.varint(1).varint(0);
   writeValues(out, key);
@@ -204,7 +209,7 @@ export function unpackRedo(bytes: Uint8Array): Redo {
   const version = from.byte();
   if (version > VERSION)
     throw new NemconError("JOURNAL_FORMAT", newerFormatText("A prepared branch in the journal", version, VERSION));
-  if (version !== VERSION) throw new UnreadableBytes(`redo of version ${version}, this build reads ${VERSION}`);
+  if (version < PLAIN_VERSION) throw new UnreadableBytes(`redo of version ${version}, this build reads ${VERSION}`);
   const [began, flagged] = [from.varint(), from.byte()];
   const signatures = new Map(from.list(() => [from.text(), from.text()] as const));
   const tables = [...signatures.keys()];
@@ -224,7 +229,8 @@ export function unpackRedo(bytes: Uint8Array): Redo {
   const isUpdate = (flagged & flags.ofUpdate) !== 0 && row !== undefined;
   const locks = isUpdate ? [...locksOfUpdate(row.table, row.key), ...own.flatMap(locksOfKey)] : listed;
   const votedAtOnce = (flagged & flags.votedAtOnce) !== 0;
-  return { began, votedAtOnce, signatures, rows, marks, locks, own, rank };
+  const redo = { began, votedAtOnce, signatures, rows, marks, locks, own, rank };
+  return (flagged & flags.ignoresForeignKeys) === 0 ? redo : { ...redo, ignoresForeignKeys: true };
 }
 
 function locksOfKey(change: TableChange): Lock[] {

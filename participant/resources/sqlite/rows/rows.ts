@@ -37,6 +37,11 @@ export interface RowUpdate {
   readonly columns: readonly number[];
 }
 
+/** In front of a table's name, this names its bare table (prepare/bare-tables.ts). */
+export const BARE_PREFIX = "nemcon_bare_";
+/** A view that a connection knows for just as long as triggers are hidden from it (prepare/trigger-guard.ts). */
+export const HIDING_MARK = "nemcon_triggers_hidden";
+
 const STATEMENTS_KEPT = 512;
 /** So many rows are read or written by one statement: that costs half as much as one by one. */
 const BATCHES = [8, 32, 64, 128] as const;
@@ -84,9 +89,20 @@ export class Rows {
   private readonly statements = new Map<string, Statement>();
   private readonly tables = new Map<Table, TableStatements>();
 
-  /** @param db where it lasts only as long as the schema version */
-  constructor(db: Database.Database) {
+  private readonly prefix: string;
+  /** How many rows `delete`, `insert`, `update` and `setSequence` have changed themselves, without triggers. */
+  directChanges = 0;
+
+  /** @param db where it lasts only as long as the schema version @param isBare rows are written to the bare tables */
+  constructor(db: Database.Database, isBare = false) {
     this.db = db;
+    this.prefix = isBare ? BARE_PREFIX : "";
+  }
+
+  private write(statement: Statement, values: readonly SqlValue[]): number {
+    const { changes } = statement.run(...values);
+    this.directChanges += changes;
+    return changes;
   }
 
   /** Statements are kept by text; rows come as lists, integers as bigint. */
@@ -156,15 +172,11 @@ export class Rows {
   }
 
   delete(table: Table, key: RowKey): void {
-    this.of(table)
-      .delete()
-      .run(...key);
+    this.write(this.of(table).delete(), key);
   }
 
   insert(table: Table, key: RowKey, image: Image): void {
-    const insert = this.of(table).insert();
-    if (isNamedApart(table)) insert.run(...key, ...image);
-    else insert.run(...image);
+    this.write(this.of(table).insert(), isNamedApart(table) ? [...key, ...image] : image);
   }
 
   /** @param updates of the same table, and of the same columns */
@@ -181,7 +193,7 @@ export class Rows {
       }
       // A batch may have places left: no row has the rowid NULL.
       while (values.length < size * (stored.length + 1)) values.push(null);
-      this.updateOf(table, stored, size).run(...values);
+      this.write(this.updateOf(table, stored, size), values);
       from += size;
     }
   }
@@ -191,7 +203,7 @@ export class Rows {
     const which = `${size} ${stored.join()}`;
     const known = updates.get(which);
     if (known !== undefined) return known;
-    const name = quoteName(table.name);
+    const name = quoteName(this.prefix + table.name);
     const columns = stored.map((at) => quoteName(table.columns[table.stored[at] ?? -1]?.name ?? ""));
     const row = `(${[...columns, ""].map(() => "?").join()})`;
     const sql =
@@ -206,7 +218,9 @@ export class Rows {
   private of(table: Table): TableStatements {
     const known = this.tables.get(table);
     if (known !== undefined) return known;
-    const from = `main.${quoteName(table.name)}`;
+    const from = `main.${quoteName(this.prefix + table.name)}`;
+    // The clause overrides a table's ON CONFLICT, but would override those within index triggers too.
+    const insert = this.prefix === "" && table.indexing !== null ? "INSERT" : "INSERT OR ABORT";
     const where = `WHERE ${equals(keyNames(table))}`;
     const columns = table.columns.map((column) => quoteName(column.name)).join(", ");
     const names = table.stored.map((at) => table.columns[at]?.name ?? "");
@@ -215,7 +229,7 @@ export class Rows {
       read: this.prepare(`SELECT ${columns} FROM ${from} ${where}`),
       delete: this.later(`DELETE FROM ${from} ${where}`),
       insert: this.later(
-        `INSERT INTO ${from} (${all.map(quoteName).join(", ")}) VALUES (${all.map(() => "?").join(", ")})`,
+        `${insert} INTO ${from} (${all.map(quoteName).join(", ")}) VALUES (${all.map(() => "?").join(", ")})`,
       ),
       updates: new Map(),
       reads: new Map(),
@@ -227,6 +241,10 @@ export class Rows {
   private later(sql: string): () => Statement {
     let statement: Statement | null = null;
     return () => (statement ??= this.prepare(sql));
+  }
+
+  areTriggersHidden(): boolean {
+    return this.prepare("SELECT 1 FROM pragma_table_info(?)").get(HIDING_MARK) !== undefined;
   }
 
   /** Rows changed since the connection was opened, by triggers and cascades too. */
@@ -243,10 +261,10 @@ export class Rows {
 
   /** @param mark null: no row, as before the table's first insert @returns how many rows that changed */
   setSequence(name: string, mark: bigint | null): number {
-    if (mark === null) return this.prepare("DELETE FROM main.sqlite_sequence WHERE name = ?").run(name).changes;
-    const { changes } = this.prepare("UPDATE main.sqlite_sequence SET seq = ? WHERE name = ?").run(mark, name);
-    return changes > 0
-      ? changes
-      : this.prepare("INSERT INTO main.sqlite_sequence(name, seq) VALUES (?, ?)").run(name, mark).changes;
+    if (mark === null) return this.write(this.prepare("DELETE FROM main.sqlite_sequence WHERE name = ?"), [name]);
+    return (
+      this.write(this.prepare("UPDATE main.sqlite_sequence SET seq = ? WHERE name = ?"), [mark, name]) ||
+      this.write(this.prepare("INSERT INTO main.sqlite_sequence(name, seq) VALUES (?, ?)"), [name, mark])
+    );
   }
 }

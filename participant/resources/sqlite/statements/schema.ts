@@ -3,7 +3,10 @@
 import { createHash } from "node:crypto";
 import type Database from "better-sqlite3";
 import { isUncomputable } from "./failure.ts";
-import { type Token, isSymbol, isWord, quoteName, tokensOf } from "../../../sql/tokens.ts";
+import { listAt } from "../../../../runtime/sql/index.ts";
+import { type Token, isSymbol, isWord, quoteName, sqlOf, tokensOf } from "../../../sql/tokens.ts";
+import { parseTrigger, type Trigger } from "./triggers.ts";
+import { type Indexing, indexingOf, mayStoreIn, parseVirtualTable, type VirtualTable } from "./virtual-tables.ts";
 
 export type Affinity = "integer" | "numeric" | "real" | "text" | "blob";
 export type Collation = "BINARY" | "NOCASE" | "RTRIM";
@@ -28,6 +31,10 @@ export interface UniqueIndex {
   readonly collations: readonly Collation[];
   /** Partial or on an expression: its values are not ours to compute, so it is locked as a whole. */
   readonly whole: boolean;
+  /** The indexed columns or expressions, as SQL. */
+  readonly terms: readonly string[];
+  /** Which rows it has, as SQL. */
+  readonly condition: string;
 }
 
 export interface ForeignKey {
@@ -70,8 +77,10 @@ export interface Table {
   /** Its CREATE TABLE, as text and as tokens. */
   readonly definition: string;
   readonly tokens: readonly Token[];
-  /** The user's triggers on it, as written. */
-  readonly triggers: readonly (readonly Token[])[];
+  /** The user's triggers on it, without those of `indexing`. */
+  readonly triggers: readonly Trigger[];
+  /** null: no search index follows it. */
+  readonly indexing: Indexing | null;
   /** Why no branch may write to it; null where all is well. */
   readonly refusal: string | null;
   /** Whether it gets triggers that refuse writes from outside (guard-triggers.ts). */
@@ -89,12 +98,18 @@ export interface Schema {
   readonly roots: ReadonlyMap<number, string>;
   /** Whether the file has AUTOINCREMENT marks. */
   readonly hasSequences: boolean;
+  /** Virtual tables, and the tables in which they keep their data. None of them is among `tables`. */
   readonly virtualTables: ReadonlySet<string>;
+  /** The user's triggers on tables and views, by name. */
+  readonly triggers: ReadonlyMap<string, Trigger>;
+  /** The names of the triggers that keep search indexes. */
+  readonly indexTriggers: readonly string[];
   /** Views and their triggers: what a statement reaches that names one. */
   readonly views: ReadonlyMap<string, readonly Token[]>;
 }
 
-interface Entry {
+/** A row of `sqlite_schema`. */
+export interface Entry {
   readonly type: string;
   readonly name: string;
   readonly tbl_name: string;
@@ -117,6 +132,7 @@ interface IndexRow {
 }
 interface IndexColumnRow {
   readonly cid: number;
+  readonly name: string | null;
   readonly coll: string;
   readonly key: number;
 }
@@ -151,18 +167,40 @@ export function schemaVersion(db: Database.Database): number {
   return known.get() ?? 0;
 }
 
-/** Nothing is written. */
-export function readSchema(db: Database.Database): Schema {
+export function entriesOf(db: Database.Database): Entry[] {
+  return all<Entry>(db, "SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_schema ORDER BY rowid");
+}
+
+/** Nothing is written. @param hasForeignKeys false: the tables are read as if they declared none */
+export function readSchema(db: Database.Database, hasForeignKeys = true): Schema {
+  // One snapshot, since another program may be migrating the file.
+  if (!db.inTransaction) return db.transaction(() => readSchema(db, hasForeignKeys))();
   const version = schemaVersion(db);
-  const entries = all<Entry>(db, "SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_schema");
+  const entries = entriesOf(db);
   const listed = all<{ name: string; type: string; wr: number; strict: number }>(
     db,
     "SELECT name, type, wr, strict FROM pragma_table_list WHERE schema = 'main'",
   );
+  const virtual = entries
+    .filter(({ type, rootpage }) => type === "table" && !rootpage)
+    .map(({ name, sql }) => parseVirtualTable(name, sql ?? ""));
+  const modules = new Set(all<{ name: string }>(db, "PRAGMA module_list").map(({ name }) => name));
+  const extensions = virtual.filter(({ module }) => !modules.has(module));
+  const triggers = entries
+    .filter(({ type, name }) => type === "trigger" && !isGuard(name))
+    .map(({ name, tbl_name, sql }) => parseTrigger(name, tbl_name, sql ?? ""));
+  const byTable = Map.groupBy(entries, ({ tbl_name }) => tbl_name.toLowerCase());
   const bare = new Map<string, Table>();
+  const virtualTables = new Set<string>();
   for (const { name, type, wr, strict } of listed) {
-    if (type !== "table" || isReserved(name)) continue;
-    bare.set(name.toLowerCase(), readTable(db, name, wr === 1, strict === 1, entries));
+    const id = name.toLowerCase();
+    if (type === "view" || isReserved(name)) continue;
+    if (type !== "table" || extensions.some((each) => mayStoreIn(each, id))) virtualTables.add(id);
+    else {
+      const declared = { own: byTable.get(id) ?? [], triggers: triggers.filter(({ table }) => table === id), virtual };
+      const table = readTable(db, name, wr === 1, strict === 1, declared);
+      bare.set(id, hasForeignKeys ? table : { ...table, foreignKeys: [] });
+    }
   }
   const roots = new Map<number, string>();
   for (const { rootpage, tbl_name } of entries) if (rootpage) roots.set(rootpage, tbl_name.toLowerCase());
@@ -171,9 +209,9 @@ export function readSchema(db: Database.Database): Schema {
     tables: withParents(bare),
     roots,
     hasSequences: entries.some(({ name }) => name === "sqlite_sequence"),
-    virtualTables: new Set(
-      listed.filter(({ type }) => type === "virtual" || type === "shadow").map(({ name }) => name.toLowerCase()),
-    ),
+    virtualTables,
+    triggers: new Map(triggers.map((trigger) => [trigger.name, trigger])),
+    indexTriggers: [...bare.values()].flatMap(({ indexing }) => indexing?.triggers.map(({ name }) => name) ?? []),
     views: new Map(
       listed
         .filter(({ type }) => type === "view")
@@ -187,20 +225,24 @@ export function readSchema(db: Database.Database): Schema {
   };
 }
 
+/** What `sqlite_schema` says about a table. */
+interface Declarations {
+  readonly own: readonly Entry[];
+  readonly triggers: readonly Trigger[];
+  /** All virtual tables of the file. */
+  readonly virtual: readonly VirtualTable[];
+}
+
 function readTable(
   db: Database.Database,
   name: string,
   withoutRowid: boolean,
   strict: boolean,
-  entries: readonly Entry[],
+  { own, triggers, virtual }: Declarations,
 ): Table {
   const id = name.toLowerCase();
-  const own = entries.filter(({ tbl_name }) => tbl_name.toLowerCase() === id);
   const definition = own.find(({ type }) => type === "table")?.sql ?? "";
   const tokens = tokensOf(definition);
-  const triggers = own
-    .filter(({ type, name }) => type === "trigger" && !isGuard(name))
-    .map(({ sql }) => tokensOf(sql ?? ""));
   const rows = all<ColumnRow>(db, `PRAGMA main.table_xinfo(${quoteName(name)})`);
   const declared = declaredCollations(tokens);
   const columns = rows.map((row, at) => ({
@@ -225,10 +267,11 @@ function readTable(
   const names = new Set(columns.map((column) => column.name.toLowerCase()));
   const free = ["rowid", "_rowid_", "oid"].find((word) => !names.has(word));
   const rowid = withoutRowid ? null : rowidColumn === null ? (free ?? null) : (columns[rowidColumn]?.name ?? null);
-  const read = indexes.map((index) => ({ origin: index.origin, ...readIndex(db, index) }));
+  const read = indexes.map((index) => ({ origin: index.origin, ...readIndex(db, index, own) }));
   const key = withoutRowid ? read.find((index) => index.origin === "pk") : undefined;
   const foreign = readForeignKeys(db, id, name, columns);
   const refusal = whyRefused(name, rowid, withoutRowid, read, tokens, triggers);
+  const indexing = indexingOf(columns, triggers, virtual);
   return {
     name,
     id,
@@ -245,13 +288,14 @@ function readTable(
     evaluates:
       tokens.some((token) => isWord(token, "CHECK")) ||
       columns.some((column) => column.generated) ||
-      listed.some((index) => readIndex(db, index).index.whole),
+      listed.some((index) => readIndex(db, index, own).index.whole),
     unique: read.map(({ index }) => index),
     foreignKeys: foreign,
     referencedBy: [],
     definition,
     tokens,
-    triggers,
+    triggers: triggers.filter((trigger) => indexing?.triggers.includes(trigger) !== true),
+    indexing,
     refusal: refusal ?? whyUncomputable(db, name),
     // A table that only the application can write may still be the parent of a branch's rows.
     isGuarded: (withoutRowid || rowid !== null) && read.every(({ custom }) => custom === null),
@@ -288,7 +332,7 @@ function whyRefused(
   withoutRowid: boolean,
   indexes: readonly { custom: string | null }[],
   tokens: readonly Token[],
-  triggers: readonly (readonly Token[])[],
+  triggers: readonly Trigger[],
 ): string | null {
   if (rowid === null && !withoutRowid)
     return `Columns of ${name} hide all three names of its rowid, so its rows can't be named. Rename one of rowid, _rowid_ and oid.`;
@@ -297,7 +341,9 @@ function whyRefused(
     return `A unique key of ${name} uses the collation ${custom}, which nemcon can't compare by. Use BINARY, NOCASE or RTRIM.`;
   if (has(tokens, "ON", "CONFLICT", "ROLLBACK"))
     return `A constraint of ${name} says ON CONFLICT ROLLBACK, which would end the work of other branches too. Use ABORT.`;
-  if (triggers.some((trigger) => has(trigger, "OR", "ROLLBACK") || has(trigger, "RAISE", "(", "ROLLBACK")))
+  if (
+    triggers.some((trigger) => has(trigger.tokens, "OR", "ROLLBACK") || has(trigger.tokens, "RAISE", "(", "ROLLBACK"))
+  )
     return `A trigger on ${name} rolls back, which would end the work of other branches too. Use ABORT.`;
   return null;
 }
@@ -346,9 +392,16 @@ function declaredCollations(tokens: readonly Token[]): (string | undefined)[] {
   return names;
 }
 
-function readIndex(db: Database.Database, row: IndexRow): { index: UniqueIndex; custom: string | null } {
+function readIndex(
+  db: Database.Database,
+  row: IndexRow,
+  entries: readonly Entry[],
+): { index: UniqueIndex; custom: string | null } {
   const read = all<IndexColumnRow>(db, `PRAGMA main.index_xinfo(${quoteName(row.name)})`);
   const parts = read.filter((part) => part.key === 1);
+  const tokens = tokensOf(entries.find(({ type, name }) => type === "index" && name === row.name)?.sql ?? "");
+  const { items, end } = listAt(tokens, tokens.findIndex((token) => isSymbol(token, "(")) + 1);
+  const expressions = items.map((item) => sqlOf(isWord(item.at(-1), "ASC", "DESC") ? item.slice(0, -1) : item));
   return {
     custom: parts.find((part) => collationNamed(part.coll) === null)?.coll ?? null,
     index: {
@@ -356,6 +409,8 @@ function readIndex(db: Database.Database, row: IndexRow): { index: UniqueIndex; 
       columns: parts.map((part) => part.cid),
       collations: parts.map((part) => part.coll.toUpperCase() as Collation),
       whole: row.partial === 1 || parts.some((part) => part.cid < 0),
+      terms: parts.map(({ name }, at) => (name === null ? `(${expressions[at]})` : quoteName(name))),
+      condition: row.partial === 1 ? `(${sqlOf(tokens.slice(end + 2))})` : "1",
     },
   };
 }
@@ -381,7 +436,16 @@ function withParents(bare: ReadonlyMap<string, Table>): Map<string, Table> {
       // The row's own lock would do for uniqueness, but children share this one without shutting out updates of the row.
       const rowid: UniqueIndex[] =
         table.rowidColumn !== null && referencedBy.length > 0
-          ? [{ name: "rowid", columns: [table.rowidColumn], collations: ["BINARY"], whole: false }]
+          ? [
+              {
+                name: "rowid",
+                columns: [table.rowidColumn],
+                collations: ["BINARY"],
+                whole: false,
+                terms: [quoteName(table.rowid ?? "")],
+                condition: "1",
+              },
+            ]
           : [];
       return [
         id,
@@ -418,17 +482,6 @@ function affinityOf(type: string, strict: boolean): Affinity {
   if (name === "" || name.includes("BLOB")) return "blob";
   if (/REAL|FLOA|DOUB/.test(name)) return "real";
   return "numeric";
-}
-
-/** Tables that foreign keys join with these, over any number of steps, these included. */
-export function familyOf(schema: Schema, ids: Iterable<string>): Set<string> {
-  const family = new Set(ids);
-  for (const id of family) {
-    const table = schema.tables.get(id);
-    for (const key of table?.foreignKeys ?? []) family.add(key.parent);
-    for (const key of table?.referencedBy ?? []) family.add(key.child);
-  }
-  return family;
 }
 
 export function columnAt(table: Table, name: string): number {

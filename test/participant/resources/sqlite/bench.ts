@@ -6,7 +6,11 @@ import path from "node:path";
 import SqliteDatabase from "better-sqlite3";
 import { DefinedOperations } from "../../../../participant/operations/defined-operations.ts";
 import type { OperationFunction } from "../../../../participant/index.ts";
-import { openSqliteResource, type SqliteResource } from "../../../../participant/resources/sqlite/index.ts";
+import {
+  openSqliteResource,
+  type SqliteResource,
+  type SqliteSettings,
+} from "../../../../participant/resources/sqlite/index.ts";
 import type { SqliteResourceOptions } from "../../../../participant/resources/sqlite/options.ts";
 import type { ResourceResult } from "../../../../protocols/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../../../runtime/engine/index.ts";
@@ -60,9 +64,16 @@ export class Bench {
   private readonly ways: Ways;
   /** Counts from the next restart on. */
   outsideWrites: OutsideWrites;
+  settings: SqliteSettings;
 
   /** @param ways in which branches may be prepared */
-  constructor(schema: string, ways: Ways = "cheapest", outsideWrites: OutsideWrites = "refused") {
+  constructor(
+    schema: string,
+    ways: Ways = "cheapest",
+    outsideWrites: OutsideWrites = "refused",
+    settings: SqliteSettings = {},
+  ) {
+    this.settings = settings;
     this.ways = ways;
     this.outsideWrites = outsideWrites;
     const user = new SqliteDatabase(this.file);
@@ -86,6 +97,7 @@ export class Bench {
       service: "shop",
       nowMs: () => this.nowMs,
       busyMs: 50,
+      ...this.settings,
       ways: this.ways,
       outsideWrites: this.outsideWrites,
       shortage: () => this.shortage,

@@ -260,6 +260,8 @@ test("calls of one transaction: other rows are planned, its own changes are seen
 
 test("a program that holds the file's write lock does not hold up what is planned", () => {
   const at = open(tables);
+  // Only a table's first use needs the lock, for its triggers.
+  at.run(id(9), sql("SELECT 1 FROM t, checked"));
   const other = new SqliteDatabase(at.file);
   other.exec("BEGIN IMMEDIATE");
   at.beforeVote = () => other.close();

@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { keyOf, keysOf } from "../../../../participant/resources/sqlite/rows/keys.ts";
 import { modes } from "../../../../participant/resources/sqlite/rows/locks.ts";
 import { packRedo, type Redo, unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.ts";
-import { withoutForeignKeys } from "../../../../participant/resources/sqlite/prepare/replay.ts";
+import { withoutForeignKeys } from "../../../../participant/resources/sqlite/prepare/bare-tables.ts";
 import { tokensOf } from "../../../../participant/sql/tokens.ts";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { showResult } from "../../resources/sqlite/plain.ts";

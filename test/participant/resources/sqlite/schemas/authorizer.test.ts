@@ -6,7 +6,6 @@
 import { DatabaseSync, constants } from "node:sqlite";
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
-import { bind } from "../../../../../participant/resources/sqlite/statements/parameters.ts";
 import { Analyst } from "../../../../../participant/resources/sqlite/statements/reads.ts";
 import { isReserved, readSchema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "../generate.ts";
@@ -86,12 +85,11 @@ function missedIn(seed: number): { readonly missed: string[]; readonly compared:
     judge.exec("PRAGMA foreign_keys = OFF");
     const analyst = new Analyst(plain, enforcing, readSchema(plain));
     for (let at = 0; at < STATEMENTS; at += 1) {
-      const { statement: sql, parameters } = dice.chance(0.5) ? randomStatement(dice, shape) : randomQuery(dice, shape);
+      const { statement: sql } = dice.chance(0.5) ? randomStatement(dice, shape) : randomQuery(dice, shape);
       const accessed = authorized(judge, sql);
       if (accessed === null) continue;
-      const operation = { kind: "sql", statement: sql, parameters, expectRows: null } as const;
       const statement = analyst.parse(sql);
-      const analysis = analyst.analyse(sql, statement, bind(operation, statement.tokens));
+      const analysis = analyst.analyse(sql, statement);
       compared += 1;
       const seen = new Set([...analysis.scanned, ...analysis.readInside, ...analysis.searched, ...analysis.written]);
       const isOwn = (table: string): boolean =>

@@ -361,7 +361,7 @@ test("a setting takes the guards away from a file that has them, and gives them 
   const at = open(plain);
   const redo = { [id(1)]: redoOf(at.prepare(id(1), change)) };
   const names = "SELECT name FROM sqlite_schema WHERE name LIKE 'nemcon_guard%' OR name = 'nemcon_held'";
-  expect(at.rows(names)).toHaveLength(13);
+  expect(at.rows(names)).toHaveLength(7);
   at.outsideWrites = "detected";
   at.restart(redo);
   expect(at.rows(names)).toEqual([]);
@@ -394,7 +394,7 @@ test("a copy is written like any database when its triggers are removed", () => 
   at.outside(`VACUUM INTO '${file}'`);
   const copy = new SqliteDatabase(file);
   expect(() => copy.exec("UPDATE t SET n = 5")).toThrow(refusal);
-  expect(removeGuards(file, 0)).toBe(12);
+  expect(removeGuards(file, 0)).toBe(6);
   copy.exec("UPDATE t SET n = 5");
   expect(
     copy.prepare("SELECT name FROM sqlite_schema WHERE name LIKE 'nemcon_guard%' OR name = 'nemcon_held'").all(),

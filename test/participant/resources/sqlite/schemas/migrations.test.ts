@@ -241,6 +241,7 @@ describe("DROP COLUMN of a column that the guards compare", () => {
 
   test("a guard in another text, as an earlier release wrote it, is replaced at the start", () => {
     const at = (bench = new Bench(people));
+    at.run(id(1), sql("SELECT * FROM person"));
     at.outside(`DROP TRIGGER nemcon_guard_after_insert_person;
       CREATE TRIGGER nemcon_guard_after_insert_person AFTER INSERT ON person WHEN NEW.nick IN (SELECT keys FROM nemcon_held) BEGIN SELECT 1; END`);
     at.restart();

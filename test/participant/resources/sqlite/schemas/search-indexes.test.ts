@@ -1,0 +1,84 @@
+/** A search index follows its table at the commit, and every other write to a virtual table is refused. */
+
+import { expect, test } from "vitest";
+import { describeAnswer, id, sql } from "../bench.ts";
+import { openBench } from "../open-bench.ts";
+
+const TABLES = `CREATE TABLE author (id INTEGER PRIMARY KEY, name); INSERT INTO author VALUES (1, 'Ann');
+  CREATE TABLE note (id INTEGER PRIMARY KEY, author REFERENCES author ON DELETE CASCADE, body, size DEFAULT 1);
+  CREATE VIRTUAL TABLE search USING fts5(body, content = note, content_rowid = id);
+  CREATE VIRTUAL TABLE box USING rtree(id, low, high); CREATE VIRTUAL TABLE older USING fts4(body);`;
+const ADD = "INSERT INTO search (rowid, body) VALUES (new.id, new.body);";
+const REMOVE = "INSERT INTO search (search, rowid, body) VALUES ('delete', old.id, old.body);";
+const ROW = "INSERT INTO note VALUES (1, 1, 'lamp', 1);";
+const on = (event: string, body: string) => `CREATE TRIGGER on_${event} AFTER ${event} ON note BEGIN ${body} END;`;
+
+test.each([
+  ["reads another table", on("INSERT", ADD) + on("DELETE", `${REMOVE} SELECT name FROM author;`)],
+  ["reads its own table", on("INSERT", ADD) + on("DELETE", `${REMOVE} SELECT body FROM note;`)],
+  ["reads another index", on("INSERT", ADD) + on("DELETE", `${REMOVE} SELECT * FROM box;`)],
+  ["writes its own table too", on("INSERT", ADD) + on("DELETE", `${REMOVE} INSERT INTO note (id) VALUES (NULL);`)],
+  ["can raise an error", on("INSERT", ADD) + on("DELETE", `${REMOVE} SELECT RAISE(ABORT, 'no') WHERE old.id = 9;`)],
+  ["draws a number", on("INSERT", ADD) + on("DELETE", `${REMOVE} SELECT random();`)],
+  ["has no counterpart for inserts", on("DELETE", "INSERT INTO older VALUES (old.body);")],
+])("a trigger that writes a virtual table and %s is refused by name, also behind a cascade", (_, triggers) => {
+  const bench = openBench(TABLES + triggers + ROW);
+  for (const table of ["note", "author"])
+    expect(describeAnswer(bench.prepare(id(1), sql(`DELETE FROM ${table} WHERE id = 1`)))).toMatch(
+      /^STATEMENT_REFUSED: The trigger on_DELETE/,
+    );
+});
+
+test("a log that only inserts fill is refused", () => {
+  const bench = openBench(TABLES + on("INSERT", "INSERT INTO older VALUES (new.body);"));
+  expect(describeAnswer(bench.prepare(id(1), sql(ROW)))).toMatch(/^STATEMENT_REFUSED: The trigger on_INSERT/);
+});
+
+test("a trigger may not search an index", () => {
+  const bench = openBench(TABLES + on("INSERT", "UPDATE author SET name = (SELECT count(*) FROM search('lamp'));"));
+  expect(describeAnswer(bench.prepare(id(1), sql(ROW)))).toMatch(/^STATEMENT_REFUSED: search is a virtual/);
+});
+
+test("without a trigger for updates, a row that is deleted and inserted again is indexed again", () => {
+  const bench = openBench(TABLES + on("INSERT", ADD) + on("DELETE", REMOVE) + ROW);
+  bench.run(id(1), sql("DELETE FROM note", "INSERT INTO note VALUES (1, 1, 'desk', 1)"));
+  expect(bench.rows("SELECT (SELECT rowid FROM search('lamp')), (SELECT rowid FROM search('desk'))")).toEqual([
+    [null, 1n],
+  ]);
+});
+
+test("an FTS4 index follows a value that json_each computes", () => {
+  const add = "INSERT INTO older (docid, body) SELECT new.id, group_concat(value, ' ') FROM json_each(new.body);";
+  const bench = openBench(TABLES + on("INSERT", add) + on("DELETE", "DELETE FROM older WHERE docid = old.id;"));
+  bench.run(id(1), sql(`INSERT INTO note (body) VALUES ('["red", "lamp"]')`));
+  expect(bench.rows("SELECT body FROM older WHERE older MATCH 'lamp'")).toEqual([["red lamp"]]);
+});
+
+test.each(["", "INSERT INTO author VALUES (2, 'Bob')"])(
+  "a reversed box gets a no vote, and the others of its turn commit: %s",
+  (write) => {
+    const put = "REPLACE INTO box VALUES (new.id, 0, new.size);";
+    const bench = openBench(
+      TABLES + on("INSERT", put) + on("UPDATE", put) + on("DELETE", "DELETE FROM box WHERE id = old.id;") + ROW,
+    );
+    bench.beforeVote = () => bench.outside(write);
+    const votes = bench.prepareAll([
+      { transaction: id(1), operations: sql("INSERT INTO note VALUES (2, 1, 'desk', 5)") },
+      { transaction: id(2), operations: sql("UPDATE note SET size = -1 WHERE id = 1") },
+    ]);
+    expect(votes.map(describeAnswer)).toEqual([
+      "yes",
+      expect.stringMatching(/^CONSTRAINT: A search index refuses.*rtree/),
+    ]);
+    bench.commit(id(1));
+    expect(bench.rows("SELECT high FROM box ORDER BY id")).toEqual([[1], [5]]);
+  },
+);
+
+test("an index that lacks a row gives a no vote, until it is rebuilt", () => {
+  const bench = openBench(TABLES + ROW + on("INSERT", ADD) + on("DELETE", REMOVE));
+  expect(describeAnswer(bench.prepare(id(1), sql("DELETE FROM note")))).toMatch(/^CONSTRAINT: .*rebuild/);
+  bench.outside("INSERT INTO search (search) VALUES ('rebuild')");
+  bench.run(id(2), sql("DELETE FROM note"));
+  expect(bench.rows("SELECT rowid FROM search('lamp')")).toEqual([]);
+});
