@@ -8,6 +8,7 @@ import { adaptToSchema, locksUnder } from "../rows/follow.ts";
 import { writeCountKey } from "../rows/guard-triggers.ts";
 import { differenceFrom } from "../rows/images.ts";
 import type { FileState } from "../rows/read-set.ts";
+import { Renumbering } from "../rows/renumbering.ts";
 import { Rows } from "../rows/rows.ts";
 import { outsideCounter } from "../snapshot.ts";
 import { isUnreadable } from "../statements/failure.ts";
@@ -64,8 +65,17 @@ export class FileWatch {
   /** Every branch's changes, locks and guards are those of the schema that is there: no list of values meets other columns. */
   private followSchema({ schema, rows }: { readonly schema: Schema; readonly rows: Rows }): void {
     this.open.settleUpdates();
+    const renumbering = new Renumbering(
+      schema,
+      rows,
+      Array.from(this.open.branches.values(), ({ made }) => made),
+    );
     for (const [transaction, branch] of this.open.branches) {
-      branch.changes = adaptToSchema(branch.made, schema, rows);
+      // Any other branch can begin again. Its redo must not get a lock that a prepared branch's redo has.
+      const isPrepared = branch.phase === "prepared";
+      branch.changes = adaptToSchema(isPrepared ? renumbering.follow(branch.made) : branch.made, schema, rows);
+      const held = isPrepared ? this.open.lockTable.of(transaction) : [];
+      this.open.lockTable.takeAnyway(transaction, renumbering.locksOfReads(branch.made, held));
       branch.isFollowing = true;
       this.open.highest.take(transaction, branch.changes);
       this.open.lockTable.takeAnyway(transaction, locksUnder(schema, rows, branch.changes));

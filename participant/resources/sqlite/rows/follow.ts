@@ -62,7 +62,7 @@ export function adaptToSchema(made: Changes, schema: Schema, rows: Rows): Change
   }
 }
 
-function stepTo(table: Table, signature: string): Step {
+export function stepTo(table: Table, signature: string): Step {
   // A branch that an earlier release prepared may know the table by the signature of then.
   const isSame = signature === earlierSignature(table.declared, table.key.length > 0, table.strict);
   const [before, now] = [layoutOf(isSame ? table.signature : signature), layoutOf(table.signature)];

@@ -1,0 +1,118 @@
+/**
+ * A copy of a table gives its rows other rowids, unless the rowid is the primary key. Prepared branches name rows by rowid,
+ * so after a change of the schema their rows are found again by the declared primary key.
+ */
+
+import { quoteName } from "../../../sql/tokens.ts";
+import { isUncomputable, isUnreadable } from "../statements/failure.ts";
+import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
+import type { SqlValue } from "../../../../runtime/values/index.ts";
+import { stepTo } from "./follow.ts";
+import { keyOf, valuesOfKeys } from "./keys.ts";
+import { type Lock, rowLock, subjectOf, tableLock } from "./locks.ts";
+import type { Changes, RowChange } from "./redo.ts";
+import type { Rows } from "./rows.ts";
+
+const LAST_ROWID = 2n ** 63n - 1n;
+
+/** Lasts for one look at a new schema. */
+export class Renumbering {
+  private readonly schema: Schema;
+  private readonly rows: Rows;
+  /** By table, the highest rowid that a branch names or was given here. */
+  private readonly highest = new Map<string, bigint>();
+
+  /** @param rows committed data under `schema` @param open the changes of all open branches, as they were made */
+  constructor(schema: Schema, rows: Rows, open: readonly Changes[]) {
+    this.schema = schema;
+    this.rows = rows;
+    for (const { table, key } of open.flatMap((changes) => changes.rows)) this.reserve(table, key[0]);
+  }
+
+  /** The same changes under today's rowids. A row that is not found keeps its rowid, and fails the next comparison. */
+  follow(made: Changes): Changes {
+    const keys = new Map<string, { readonly table: Table; readonly places: readonly number[] }>();
+    for (const [id, signature] of made.signatures) {
+      const table = this.withHiddenRowid(id);
+      if (table === null) continue;
+      const step = stepTo(table, signature);
+      const places = table.primary.map((at) => step.places[table.stored.indexOf(at)] ?? -1);
+      if (step.isPlain && !places.includes(-1)) keys.set(id, { table, places });
+    }
+    if (keys.size === 0) return made;
+    const rows = made.rows.map((row) => {
+      const key = keys.get(row.table);
+      const rowid = key === undefined ? null : this.rowidOf(row, key.table, key.places);
+      return rowid === null ? row : { ...row, key: [rowid] };
+    });
+    return { ...made, rows };
+  }
+
+  /** Locks on the rows that a branch has read by a unique value and left unchanged, under today's rowids. */
+  locksOfReads(made: Changes, held: readonly Lock[]): Lock[] {
+    const subjects = held.flatMap((lock) => subjectOf(lock) ?? []);
+    const changed = new Set(made.rows.map(({ table, key }) => `${table}\0${keyOf(key[0] ?? null, "BINARY")}`));
+    const readRows = subjects.filter(
+      ({ table, index, key }) => index === null && key !== null && !changed.has(`${table}\0${key}`),
+    );
+    const readTables = new Set(readRows.map(({ table }) => table));
+    return subjects.flatMap((subject): Lock[] => {
+      const table = readTables.has(subject.table) ? this.withHiddenRowid(subject.table) : null;
+      if (table === null || subject.index === null) return [];
+      const index = table.unique.find(({ name }) => name === subject.index);
+      const values = valuesOfKeys(subject.key ?? "");
+      if (index === undefined || values?.length !== index.columns.length) return [tableLock(table.id, "read")];
+      const rowid = this.find(table, index, values);
+      return rowid === null ? [] : [rowLock(table.id, keyOf(rowid, "BINARY"), "share")];
+    });
+  }
+
+  private withHiddenRowid(id: string): Table | null {
+    const table = this.schema.tables.get(id);
+    const isHidden = table !== undefined && table.rowid !== null && table.rowidColumn === null;
+    return isHidden && table.primaryCollations.length > 0 ? table : null;
+  }
+
+  /** @param places where the row's images have the primary key @returns null: it keeps its rowid */
+  private rowidOf({ key, before }: RowChange, table: Table, places: readonly number[]): bigint | null {
+    if (before !== null) {
+      const values = places.map((place) => before[place] ?? null);
+      return this.find(table, { columns: table.primary, collations: table.primaryCollations }, values);
+    }
+    // A new row moves only if its rowid is taken.
+    const rowid = quoteName(table.rowid ?? "");
+    if (this.select(table, `WHERE ${rowid} = ?`, key) === null) return null;
+    this.reserve(table.id, this.select(table, `ORDER BY ${rowid} DESC`, []));
+    const next = (this.highest.get(table.id) ?? 0n) + 1n;
+    if (next > LAST_ROWID) return null;
+    this.reserve(table.id, next);
+    return next;
+  }
+
+  private reserve(table: string, rowid: SqlValue | undefined): void {
+    if (typeof rowid === "bigint" && rowid > (this.highest.get(table) ?? 0n)) this.highest.set(table, rowid);
+  }
+
+  private find(
+    table: Table,
+    { columns, collations }: Pick<UniqueIndex, "columns" | "collations">,
+    values: readonly SqlValue[],
+  ): bigint | null {
+    const terms = columns.map(
+      (at, part) => `${quoteName(table.columns[at]?.name ?? "")} = ? COLLATE ${collations[part]}`,
+    );
+    return this.select(table, `WHERE ${terms.join(" AND ")}`, values);
+  }
+
+  /** @returns the first rowid; null also if the table can't be read, which is found when the rows are compared */
+  private select(table: Table, clause: string, values: readonly SqlValue[]): bigint | null {
+    const sql = `SELECT ${quoteName(table.rowid ?? "")} FROM main.${quoteName(table.name)} ${clause} LIMIT 1`;
+    try {
+      const rowid = this.rows.prepare(sql).get(...values)?.[0];
+      return typeof rowid === "bigint" ? rowid : null;
+    } catch (error) {
+      if (isUnreadable(error) || isUncomputable(error)) return null;
+      throw error;
+    }
+  }
+}
