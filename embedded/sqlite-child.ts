@@ -15,7 +15,7 @@ const spans = sendSpans((event) => report({ kind: "span", node: "", event }));
 /** Resolves when all reports so far have left. */
 let sent: Promise<unknown> = Promise.resolve();
 
-claimProcess();
+claimProcess({ isEmbedded: true });
 // Each participant's log listens for the exit.
 process.setMaxListeners(0);
 // Terminals and supervisors signal all processes of a service, and the application may commit during its shutdown.

@@ -27,7 +27,7 @@ type LogLine = Readonly<Record<string, unknown>> & { readonly level: Level; read
 
 /** The child ends with the application, so a missing answer to a ping means only that the application is computing. */
 const PING_TIMEOUT_MS = 24 * 3_600_000;
-/** How long `close` waits beyond `times.stopMs`. The child may be blocked by the application's own write lock. */
+/** How long `close` waits beyond `times.stopMs`. The child may be blocked by a long statement or a full disk. */
 const CLOSE_MS = 10_000;
 
 export class SqliteProcess {
@@ -103,7 +103,7 @@ export class SqliteProcess {
     const timer = setTimeout(() => {
       const [first] = this.nodes.values();
       first?.log.error(
-        "The process that serves the SQLite files is blocked, as by a write lock or a full disk, and is killed. The next start finishes its prepared branches.",
+        "The process that serves the SQLite files is blocked, as by a long statement or a full disk, and is killed. The next start finishes its prepared branches.",
       );
       this.child.kill("SIGKILL");
     }, this.stopMs + CLOSE_MS);

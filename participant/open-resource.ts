@@ -9,6 +9,7 @@ import type { Log } from "../runtime/logs/index.ts";
 import type { NodeFile, NodeHost } from "../runtime/node/index.ts";
 import type { ParticipantConfig } from "../runtime/config/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
+import { dependsOnApplicationThread } from "../runtime/process/index.ts";
 import { databaseKindOf, type BranchWork } from "../runtime/values/index.ts";
 import { askDecision, decisionIn } from "./decisions.ts";
 import type { DefinedOperations } from "./operations/defined-operations.ts";
@@ -147,6 +148,8 @@ function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantCo
       outsideWrites,
       recursiveTriggers,
       foreignKeys,
+      // A writer would wait for the lock in the thread that has to decide.
+      holdsWriteLock: !dependsOnApplicationThread(),
       watch: (statement, run) => statements.watch(statement, run),
       ...hooks,
     });

@@ -77,6 +77,9 @@ export class ReadRequests {
       const message = `${this.options.names.at(-1)} takes no SQL from outside: call one of its operations in a transaction.`;
       throw new NemconError("QUERY_REFUSED", message);
     }
+    const { engine } = this.options.participant;
+    // The query has to see the commits whose decisions came before it, and those may wait for the file's lock.
+    if (engine.env.sharesLog) await engine.caughtUp();
     try {
       const result = await this.options.queries.query({
         operation: queryFromProto(sql, native),

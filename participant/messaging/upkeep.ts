@@ -4,13 +4,13 @@
  * are old keys. Each step is one short transaction of the journal, since votes and commits wait for it.
  */
 
-import type { Clock, Journal, Scheduler } from "../../runtime/engine/index.ts";
+import { CLOSING_WAIT_MS, type Clock, type Journal, type Scheduler } from "../../runtime/engine/index.ts";
 import type { Deliveries } from "./deliveries.ts";
 import type { SqliteResource } from "../resources/sqlite/index.ts";
 import type { TableChange } from "../tables/index.ts";
 
 export interface UpkeepOptions {
-  readonly journal: Pick<Journal, "transact" | "shortage">;
+  readonly journal: Pick<Journal, "transact" | "tryLock" | "shortage">;
   readonly tables: SqliteResource["tables"];
   readonly deliveries: Deliveries;
   readonly clock: Pick<Clock, "calendarMs">;
@@ -59,7 +59,7 @@ export class Upkeep {
   close(): void {
     this.timer?.cancel();
     this.isClosed = true;
-    if (this.hasRun && this.options.journal.shortage === null) this.write(() => undefined);
+    if (this.hasRun && this.options.journal.shortage === null) this.tryWrite(() => undefined, CLOSING_WAIT_MS);
   }
 
   private plan(delayMs: number): void {
@@ -102,28 +102,31 @@ export class Upkeep {
     const hasOldKeys = never(keys.oldestMs) <= oldMs;
     const releases = tables.order.due();
     if (taken === undefined && !isDue && !hasOldKeys && releases.length === 0) {
-      if (tables.unsavedAgeMs >= this.mostUnsavedMs) this.write(() => undefined);
-      return false;
+      return tables.unsavedAgeMs >= this.mostUnsavedMs && !this.tryWrite(() => undefined);
     }
     let placed: readonly string[] = [];
-    this.write(() => {
+    const isWritten = this.tryWrite(() => {
       if (isDue || releases.length > 0) placed = topics.placeDue(ageMs, releases);
       if (hasOldKeys) keys.deleteOld(oldMs, clock.calendarMs());
       if (taken !== undefined) topics.deleteThrough(taken.topic, taken.through);
     });
+    if (!isWritten) return true;
     tables.order.placedDue();
     for (const topic of new Set(placed)) deliveries.wake(topic);
     if (taken !== undefined) deliveries.noteTaken(taken.topic);
     return true;
   }
 
-  private write(change: () => void): void {
+  /** @returns false: another program has the file locked */
+  private tryWrite(change: () => void, waitMs = 0): boolean {
     const { journal, tables } = this.options;
+    if (journal.tryLock?.("transact", waitMs) === false) return false;
     journal.transact(() => {
       change();
       tables.saveAge();
       return { entries: [], force: false };
     });
+    return true;
   }
 }
 

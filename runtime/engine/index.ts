@@ -1,6 +1,7 @@
 /** Public API of this folder. */
 
 export { beganBefore, type BeginRecord } from "./locks/start-order.ts";
+export { CLOSING_WAIT_MS, lockRetryMs } from "./turn/postponed-write.ts";
 export { Durability } from "./turn/durability.ts";
 export { Drain } from "./drain.ts";
 export { reportBranches, type BranchesReport, type BranchesRequest } from "./cluster/earlier-branches.ts";

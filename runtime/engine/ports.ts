@@ -28,7 +28,7 @@ export interface Clock {
 export interface Scheduler {
   /** Runs `turn` soon, after the input that has arrived by then was queued. Not called again before `turn` has run. */
   soon(turn: () => void): void;
-  /** Runs `fire` after `delayMs`. The engine has at most one such timer at a time. */
+  /** Runs `fire` after `delayMs`. */
   after(delayMs: number, fire: () => void): { cancel(): void };
 }
 
@@ -99,6 +99,14 @@ export interface Journal {
   append(entries: readonly Entry[]): number;
   /** Writes the entries that wait in memory. */
   flush(): void;
+  /**
+   * Takes the file's write lock for a `transact` or `flush` that follows at once, which would otherwise block the thread
+   * while another program has the lock. Absent: no other program writes the file.
+   *
+   * @param waitMs blocks until the file has been locked for so long. Default: 0
+   * @returns false: another program has the lock
+   */
+  tryLock?(write: "transact" | "flush", waitMs?: number): boolean;
   readonly size: { readonly firstSequence: number; readonly nextSequence: number; readonly bytes: number };
   readonly archive: Archive;
   /** null: the disk has enough space for new transactions. */

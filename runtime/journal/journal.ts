@@ -12,8 +12,10 @@ import type {
   IncarnationStart,
   TurnWrite,
 } from "../engine/index.ts";
+import { CLOSING_WAIT_MS, lockRetryMs } from "../engine/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { Durations } from "../metrics/index.ts";
+import { busyTimeoutMs, withBusyTimeout } from "../write-turns/index.ts";
 import { SqliteArchive } from "./archive.ts";
 import { readEntries, readHeader, RowWriter } from "./codec.ts";
 import {
@@ -39,6 +41,10 @@ import type { Witness } from "./witness.ts";
 export interface Guard {
   /** Stands for BEGIN IMMEDIATE, also when only waiting entries are written. */
   begin?(): void;
+  /** As `begin`, but it throws SQLITE_BUSY at once. Absent: no other program writes the file. */
+  beginAtOnce?(): void;
+  /** Called as soon as the write lock is released, unless the transaction will be tried again. */
+  unlocked?(): void;
   /** Asked right after the transaction began. */
   valid(): boolean;
   /** Computes again, outside the transaction. Then `valid` is asked again. */
@@ -140,6 +146,10 @@ export class SqliteJournal implements Journal {
   /** true: the next row was begun, and entries wait in it. */
   private begun = false;
   private guard: Guard | null = null;
+  /** true: `tryLock` has begun the next write's transaction. */
+  private hasLock = false;
+  /** Since when `tryLock` fails, and how many busy timeouts have passed since then. */
+  private lockedOut: { readonly sinceMs: number; readonly timeoutMs: number; tries: number } | null = null;
   private forced = 0;
   private readonly diskTimes = new Durations();
   readonly later: LaterJournal | undefined;
@@ -232,7 +242,7 @@ export class SqliteJournal implements Journal {
     this.checkFiles("check");
     try {
       space.look();
-      if (space.shortage === null && wal.mayExtend) wal.extend();
+      if (space.shortage === null && wal.mayExtend) withBusyTimeout(this.database, 0, () => wal.extend());
     } catch (thrown) {
       // Another process is writing; the next call tries again.
       if (!isBusy(thrown)) this.fatal(writeFailed(this.database.name, "extend the log", thrown));
@@ -260,12 +270,65 @@ export class SqliteJournal implements Journal {
 
   append(entries: readonly Entry[]): number {
     const sequence = this.pack(entries);
-    if (this.row.sizeBytes > MAX_WAITING_BYTES) this.flush();
+    if (this.row.sizeBytes > MAX_WAITING_BYTES && this.tryLock("flush")) this.flush();
     return sequence;
   }
 
   flush(): void {
     if (this.begun) this.write(() => NOTHING, null);
+    else if (this.hasLock) {
+      this.hasLock = false;
+      this.rollback.run();
+      this.guard?.unlocked?.();
+    }
+  }
+
+  tryLock(write: "transact" | "flush", waitMs = 0): boolean {
+    const { guard } = this;
+    if (guard?.beginAtOnce === undefined || this.hasLock || this.state !== "open") return true;
+    this.checkFiles("beforeWrite");
+    while (!this.lockAtOnce(guard, write)) {
+      const waitedMs = this.noteLockedOut();
+      if (waitedMs >= waitMs) return false;
+      sleep(lockRetryMs(waitedMs));
+    }
+    this.lockedOut = null;
+    return true;
+  }
+
+  /** @returns false: another program has the lock, or keeps changing the schema */
+  private lockAtOnce(guard: Guard, write: "transact" | "flush"): boolean {
+    try {
+      for (let renewals = 0; renewals < 2; renewals += 1) {
+        guard.beginAtOnce?.();
+        this.hasLock = write === "flush" || guard.valid();
+        if (this.hasLock) return true;
+        this.rollback.run();
+        withBusyTimeout(this.database, 0, () => guard.renew());
+      }
+    } catch (thrown) {
+      if (this.database.inTransaction) this.rollback.run();
+      // The write meets any other trouble again, and knows what to do about it.
+      if (!isBusy(thrown)) return true;
+    }
+    guard.unlocked?.();
+    return false;
+  }
+
+  /** @returns for how long the file has been locked */
+  private noteLockedOut(): number {
+    const nowMs = performance.now();
+    const wait = (this.lockedOut ??= { sinceMs: nowMs, timeoutMs: busyTimeoutMs(this.database), tries: 0 });
+    if (nowMs - wait.sinceMs >= (wait.tries + 1) * wait.timeoutMs) {
+      wait.tries += 1;
+      this.warnOfWait(this.otherWriter("database is locked"), wait.tries, "");
+    }
+    return nowMs - wait.sinceMs;
+  }
+
+  private warnOfWait({ message }: NemconError, tries: number, remark: string): void {
+    if (tries === 1 || tries % BUSY_WARN_TRIES === this.parts.busyTries)
+      this.parts.hooks.warn(`${message} This node waits (try ${tries}), and resumes automatically.${remark}`);
   }
 
   /** Errors from `inside` are rethrown after a rollback. A NemconError or a disk error stops the process. */
@@ -273,21 +336,23 @@ export class SqliteJournal implements Journal {
     return this.write(inside, this.guard);
   }
 
-  /** Closes the journal. Waiting entries are written first, except on a full disk, where that could take for ever. */
+  /** Closes the journal. Waiting entries are written first, unless the disk is full or the file stays locked. */
   close(): void {
     if (this.state === "closed") return;
-    if (this.state === "open" && this.shortage === null) this.flush();
+    if (this.state === "open" && this.shortage === null && this.begun && this.tryLock("flush", CLOSING_WAIT_MS))
+      this.flush();
     this.state = "closed";
     this.parts.release();
   }
 
   private write(inside: () => TurnWrite, guard: Guard | null): number {
     if (this.state !== "open") throw new Error(`the journal is ${this.state}`);
-    this.checkFiles("beforeWrite");
+    if (!this.hasLock) this.checkFiles("beforeWrite");
     const before = this.end;
     let packed: Packed | null = null;
     const { force, keepFrom, after, body } = this.whenThereIsSpace((): Packed => {
-      this.beginGuarded(guard);
+      if (!this.hasLock) this.beginGuarded(guard);
+      this.hasLock = false;
       const write = this.run(inside);
       packed ??= this.packed(write);
       this.writeAll(packed, before);
@@ -336,7 +401,7 @@ export class SqliteJournal implements Journal {
             `${this.database.name}: the disk is full to the last byte, and this node waits for space: ${messageOf(thrown)}. ` +
               "Nothing is lost, and the node resumes automatically. Free space on the disk; until then only SIGKILL ends this process.",
           );
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FULL_PAUSE_MS);
+        sleep(FULL_PAUSE_MS);
       }
     }
   }
@@ -398,6 +463,7 @@ export class SqliteJournal implements Journal {
     if (force && faults.killBeforeWrite === this.forced + 1) killThisProcess();
     const beganMs = performance.now();
     this.attempt("commit", () => this.commit.run());
+    this.guard?.unlocked?.();
     this.lastCommit.beganMs = beganMs;
     this.lastCommit.endedMs = performance.now();
     this.diskTimes.add(this.lastCommit.endedMs - beganMs);
@@ -447,10 +513,7 @@ export class SqliteJournal implements Journal {
         if (!outwaitsWriters) {
           if (tries >= busyTries) this.fatal(error);
           hooks.warn(`${error.message} Trying again, ${tries} of ${busyTries}.`);
-        } else if (tries === 1 || tries % BUSY_WARN_TRIES === busyTries)
-          hooks.warn(
-            `${error.message} This node waits (try ${tries}), and resumes automatically. Until then only SIGKILL ends this process, which loses nothing.`,
-          );
+        } else this.warnOfWait(error, tries, " Until then only SIGKILL ends this process, which loses nothing.");
       }
     }
   }
@@ -495,7 +558,11 @@ const NOTHING: TurnWrite = { entries: [], force: false };
 function waitAsIn(file: string): void {
   if (!existsSync(file)) return;
   // A slow disk holds up the whole process, too.
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(readFileSync(file, "utf8")));
+  sleep(Number(readFileSync(file, "utf8")));
+}
+
+function sleep(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
 function killThisProcess(): never {

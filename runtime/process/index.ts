@@ -3,6 +3,6 @@
 export { Child, codeOf, signalAtTheEnd } from "./child.ts";
 export { commandFile, serverNode } from "./command-line.ts";
 export { helperEnvironment, sharedCompileCache } from "./helper-environment.ts";
-export { claimProcess, isOwnProcess } from "./own-process.ts";
+export { claimProcess, dependsOnApplicationThread, isOwnProcess } from "./own-process.ts";
 export { freePorts, whyTaken } from "./ports.ts";
 export { version } from "./version.ts";

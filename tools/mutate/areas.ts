@@ -207,13 +207,18 @@ export const areas: Readonly<Record<string, Area>> = {
   "outside-writers": {
     sources: [
       "runtime/write-turns",
-      ...["rows/read-set", "branches/file-watch", "branches/write-turns"].map(
-        (file) => `${resources}/sqlite/${file}.ts`,
-      ),
+      ...[
+        "rows/read-set",
+        "branches/file-watch",
+        "branches/write-turns",
+        "branches/write-hold",
+        "branches/hold-budget",
+        "branches/locked-out",
+      ].map((file) => `${resources}/sqlite/${file}.ts`),
     ],
     tests: [
-      ...["outside-reads", "write-turns", "schemas/outside", "schemas/migrations", "damaged"].flatMap((name) =>
-        pure(name, "sqlite"),
+      ...["outside-reads", "write-turns", "write-lock", "schemas/outside", "schemas/migrations", "damaged"].flatMap(
+        (name) => pure(name, "sqlite"),
       ),
       "test/orm/own-connection.test.ts",
     ],

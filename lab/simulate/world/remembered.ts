@@ -34,6 +34,8 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "row",
     "timers",
     "late",
+    "postponed",
+    "afterTurn",
     "replies",
     "alarms",
     "changed",

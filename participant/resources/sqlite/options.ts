@@ -13,6 +13,8 @@ export interface SqliteResourceOptions extends SqliteSettings {
   readonly journalDatabase: Database.Database;
   /** How long to wait for a writer outside nemcon, in milliseconds. */
   readonly busyMs?: number;
+  /** Whether the write lock is kept while a branch is prepared (branches/write-hold.ts). Default: false. */
+  readonly holdsWriteLock?: boolean;
   /** For tests: "alone" tries every branch out in a savepoint of its own, "grouped" plans none. Default: the cheapest way that fits. */
   readonly ways?: "cheapest" | "grouped" | "alone";
   /** Runs statements that may take long. Default: just runs them. */

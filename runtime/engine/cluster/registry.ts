@@ -9,7 +9,7 @@ import { ServiceDirectory } from "./services.ts";
 
 export interface RegistryPorts {
   readonly journal: Pick<Journal, "size">;
-  /** Adds an entry to the next row. A forced one is durable when this returns. */
+  /** Adds an entry to the next row. A forced one is durable before anything else leaves the engine. */
   readonly note: (entry: Entry, force: boolean) => void;
   readonly onRetired: (node: NodeId) => void;
 }

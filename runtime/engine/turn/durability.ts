@@ -1,4 +1,4 @@
-/** What may leave a node only when the rows written so far are durable, where its journal answers later. */
+/** What may leave a node only when the rows written so far are durable, where a write ends later. */
 
 import type { LaterJournal } from "../ports.ts";
 
@@ -6,19 +6,33 @@ export class Durability {
   private readonly journal: LaterJournal | undefined;
   /** In the order in which they were added. `count` is the last write that `run` may rely on. */
   private readonly waiting: { readonly count: number; readonly run: () => void }[] = [];
+  private isPaused = false;
 
   /** @param journal undefined: rows are durable when they are written */
   constructor(journal: LaterJournal | undefined) {
     this.journal = journal;
-    journal?.onDurable(() => {
-      while ((this.waiting[0]?.count ?? Number.POSITIVE_INFINITY) <= journal.durableCount) this.waiting.shift()?.run();
-    });
+    journal?.onDurable(() => this.runThrough(journal.durableCount));
+  }
+
+  /** Holds everything back until `resume`, since the node's memory is ahead of a local journal (postponed-write.ts). */
+  pause(): void {
+    this.isPaused = true;
+  }
+
+  resume(): void {
+    this.isPaused = false;
+    for (const { run } of this.waiting.splice(0)) this.after(run);
+  }
+
+  private runThrough(count: number): void {
+    while ((this.waiting[0]?.count ?? Number.POSITIVE_INFINITY) <= count) this.waiting.shift()?.run();
   }
 
   /** Calls `run` when all rows written so far are durable, at once if they are; never before an earlier `run`. */
   after(run: () => void): void {
     const { journal, waiting } = this;
-    if (journal === undefined || (waiting.length === 0 && journal.writtenCount <= journal.durableCount)) run();
+    if (this.isPaused) waiting.push({ count: 0, run });
+    else if (journal === undefined || (waiting.length === 0 && journal.writtenCount <= journal.durableCount)) run();
     else waiting.push({ count: journal.writtenCount, run });
   }
 

@@ -12,6 +12,7 @@ import type { Durability } from "./durability.ts";
 export interface NextRowPorts {
   readonly journal: Journal;
   readonly durability: Pick<Durability, "after">;
+  readonly postponed: { readonly isWaiting: boolean };
   readonly wheel: TimerWheel;
   readonly peers: Pick<Peers, "takeNews">;
   /** Longest time that unforced entries wait in memory before they are written, in milliseconds. */
@@ -20,6 +21,8 @@ export interface NextRowPorts {
 
 /** While the disk is full, how long until the free space is checked again for unforced entries, in milliseconds. */
 const FULL_FLUSH_MS = 1_000;
+/** The same while another program has the file locked. */
+const LOCKED_FLUSH_MS = 16;
 
 export class NextRow {
   private readonly ports: NextRowPorts;
@@ -67,6 +70,11 @@ export class NextRow {
     // Unforced entries may be lost in a crash anyway, and the last space of a full disk is for forced ones.
     if (this.ports.journal.shortage !== null) {
       this.flushTimer = this.ports.wheel.set(FULL_FLUSH_MS, () => this.flushInTime());
+      return;
+    }
+    // The entries of a postponed write must not reach the journal without the resource's changes.
+    if (this.ports.postponed.isWaiting || this.ports.journal.tryLock?.("flush") === false) {
+      this.flushTimer = this.ports.wheel.set(LOCKED_FLUSH_MS, () => this.flushInTime());
       return;
     }
     this.flushTimer = null;

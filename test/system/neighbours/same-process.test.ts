@@ -167,6 +167,23 @@ describe("files in the child process", () => {
     expect(result).toEqual({ said: ["aborted", "committed"], end: 0, visits: 1 });
   });
 
+  test.each(["", "withFunctions"])("a locked file stops no other file of the process: start(%s)", async (config) => {
+    const result = await run(`
+      import Database from "better-sqlite3";
+      await start(${config}); await commit();
+      const [tx, own, bank] = [await client.begin(), new Database("shop"), new Database("bank")];
+      id += 1; await insert(tx);
+      own.exec("BEGIN IMMEDIATE");
+      const outcome = tx.commit();
+      const isWaiting = () => fs.existsSync("shop-claim-participant") && bank.prepare("SELECT 1 FROM nemcon_held").get();
+      while (!isWaiting()) await new Promise((resolve) => setTimeout(resolve, 5));
+      const branches = [{ participant: "bank", operations: [{ sql: "INSERT INTO visit VALUES (1)" }] }];
+      console.log((await client.submit({ branches })).kind);
+      own.close(); bank.close();
+      await outcome; await client.close();`);
+    expect(result).toMatchObject({ said: ["committed", "committed"], end: 0 });
+  });
+
   test("close ends a child that waits for the application's own write lock", async () => {
     const result = await run(`
       await start(); await commit(); id += 1;
@@ -212,15 +229,16 @@ describe.runIf(process.platform === "linux")("files in the application's process
     expect(await run(program)).toMatchObject({ said: ["committed", "true"], end: 0 });
   });
 
-  test("a write lock that the application keeps stops the participant", async () => {
+  test("a write lock that the application keeps aborts its transaction, and the participant goes on", async () => {
     const result = await run(`
       import Database from "better-sqlite3";
       await start(withFunctions); await commit();
       const [tx, own] = [await client.begin(), new Database("shop")];
       id += 1; await insert(tx);
       own.exec("BEGIN IMMEDIATE");
-      await tx.commit(); own.close();`);
-    expect(result).toMatchObject({ said: ["committed", "fatal JOURNAL_LOCKED"], end: 75 });
+      console.log((await tx.commit()).kind); own.close();
+      await commit(); await client.close();`);
+    expect(result).toMatchObject({ said: ["committed", "aborted", "committed"], end: 0 });
   });
 
   test("the start is refused beside a second build, which loses no write by that", async () => {

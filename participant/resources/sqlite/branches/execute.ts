@@ -14,6 +14,7 @@ import {
   type OperationResult,
   type TransactionKey,
 } from "../../../../runtime/values/index.ts";
+import { isLockedOut } from "../../../../runtime/write-turns/index.ts";
 import {
   inOrder,
   isAlwaysKept,
@@ -98,7 +99,7 @@ export class Executor {
       this.session.planner?.readAhead(works);
       const keys = works.map((work) => work?.heading).filter((heading) => heading?.kind === "key");
       this.session.areKeysNew = keys.length > 0 && !this.tables.keys.hasAny(keys);
-      return calls.map((call, at) => this.withoutWork(call) ?? this.run(call, works[at] ?? null));
+      return this.runAll(calls, works);
     } finally {
       this.session.endSnapshot();
       this.session.rollback();
@@ -106,7 +107,24 @@ export class Executor {
     }
   }
 
+  /** If another program changes the schema within the turn and keeps the lock, the remaining calls have no snapshot. */
+  private runAll(calls: readonly ResourceCall[], works: readonly (CallWork | null)[]): readonly ResourceAnswer[] {
+    let busy: Error | null = null;
+    return calls.map((call, at) => {
+      const answer = this.withoutWork(call);
+      if (answer !== null) return answer;
+      try {
+        if (busy === null) return this.run(call, works[at] ?? null);
+      } catch (error) {
+        if (!isLockedOut(error)) throw error;
+        busy = error;
+      }
+      return this.unworkable(call, works[at]?.operations ?? [], busy);
+    });
+  }
+
   private unworkable(call: ResourceCall, operations: ResolvedWork["operations"], error: unknown): ResourceAnswer {
+    if (this.open.turns.waitsAfter(error, call)) return { kind: "later" };
     const { code, detail } = failureOf(error);
     // A service can't repeat one statement of a joined request, but its caller repeats the transaction after a conflict.
     const isConflict = isNative(operations) && code.startsWith("SQLITE_BUSY");

@@ -10,7 +10,7 @@ import type { Rows } from "../rows/rows.ts";
 import { snapshotOf, type Snapshot } from "../snapshot.ts";
 import { schemaVersion } from "../statements/schema.ts";
 import type { FileWatch } from "./file-watch.ts";
-import type { WriteTurns } from "./write-turns.ts";
+import { BRIEF_BUSY_MS, type WriteTurns } from "./write-turns.ts";
 
 export const DEFAULT_BUSY_MS = 1000;
 
@@ -56,7 +56,10 @@ export class WorkSession {
   guardTables(works: readonly (ResolvedWork | null)[]): void {
     do {
       this.endSnapshot();
-      this.guards?.install(this.options.busyMs ?? DEFAULT_BUSY_MS);
+      if (this.guards !== null && !(this.guards.areComplete && this.guards.areCurrent())) {
+        this.turns.hold?.release();
+        this.guards.install(BRIEF_BUSY_MS);
+      }
       this.read();
       this.planner?.analyseAll(works);
     } while (this.guards?.areComplete === false);
@@ -65,13 +68,13 @@ export class WorkSession {
   /** An open transaction of the work connection, under the schema that the file has; the snapshot is renewed. */
   begin(): WorkConnection {
     if (this.work?.db.inTransaction === true) return this.work;
-    // Waiting once is enough: a writer outside holds up the whole turn.
+    // One try is enough for the whole turn.
     if (this.unworkable !== null) throw this.unworkable;
     this.endSnapshot();
     try {
       for (;;) {
         const work = this.connectWork();
-        this.turns.begin(work.lock);
+        this.turns.beginAtOnce(work.lock);
         if (schemaVersion(work.db) === work.version) return work;
         work.rollback();
         this.renewWork();
@@ -112,7 +115,8 @@ export class WorkSession {
     const { schema } = this.file.forApply();
     if (this.work?.schema.version !== schema.version) this.closeWork();
     const onReach = (tables: ReadonlySet<string>): void => guards?.require(tables);
-    this.work ??= new WorkConnection({ ...options, busyMs: options.busyMs ?? DEFAULT_BUSY_MS, onReach }, schema);
+    this.work ??= new WorkConnection({ ...options, busyMs: BRIEF_BUSY_MS, onReach }, schema);
+    this.turns.hold?.release();
     this.work.renew(version);
     return this.work;
   }

@@ -1,13 +1,16 @@
 /**
  * Keeps branches and the application's own writers from starving each other (docs/use/sqlite.md#taking-turns). The
  * participant claims the next turn while it waits for the write lock, and for a transaction that runs again after an outside
- * write. While the application claims it, new votes and new reruns are postponed, so that the prepared branches drain.
+ * write. While the application claims it, or a gap is due (hold-budget.ts), new votes and new reruns are postponed, so that
+ * the prepared branches drain.
  */
 
 import { realpathSync } from "node:fs";
 import type { TransactionId } from "../../../../protocols/index.ts";
-import type { ResourceCall, ResourceHost } from "../../../../runtime/engine/index.ts";
-import { WriteClaim, type WriteLock } from "../../../../runtime/write-turns/index.ts";
+import type { ResourceAnswer, ResourceCall, ResourceHost } from "../../../../runtime/engine/index.ts";
+import { isLockedOut, WriteClaim, type WriteLock } from "../../../../runtime/write-turns/index.ts";
+import { LockedOutCalls } from "./locked-out.ts";
+import type { WriteHold } from "./write-hold.ts";
 
 /** How long a claim lasts unless it is renewed. */
 const CLAIM_MS = 250;
@@ -18,6 +21,8 @@ export const LONGEST_POSTPONEMENT_MS = 1_000;
 export const RERUN_DUE_MS = 250;
 /** For so long after such a loss, every open transaction counts as a rerun. */
 export const CONTENDED_MS = 5_000;
+/** The busy timeout of connections that set triggers up within a turn, which blocks the thread. */
+export const BRIEF_BUSY_MS = 10;
 const POLL_MS = 2;
 export const REMEMBERED_LOSERS = 1_024;
 const SLEEPER = new Int32Array(new SharedArrayBuffer(4));
@@ -25,6 +30,11 @@ const SLEEPER = new Int32Array(new SharedArrayBuffer(4));
 export class WriteTurns {
   /** null: no engine would repeat a postponed call. */
   host: Pick<ResourceHost, "ready"> | null = null;
+  /** null: the write lock is free between the participant's writes. */
+  hold: WriteHold | null = null;
+  private lockedOut: LockedOutCalls | null = null;
+  /** Whether the participant claims the turn because its last try of the lock has failed. */
+  private wantsLock = false;
   private readonly own: WriteClaim;
   private readonly application: WriteClaim;
   private readonly oldestPrepared: () => TransactionId | undefined;
@@ -53,21 +63,73 @@ export class WriteTurns {
     this.oldestPrepared = oldestPrepared;
   }
 
-  /** Begins a write transaction. @throws SQLite's error if another program keeps the lock for the whole busy timeout */
+  /**
+   * Lets work wait for another program's lock from now on.
+   *
+   * @param probe begins a write transaction by `beginAtOnce`, and rolls it back
+   */
+  attach(host: Pick<ResourceHost, "ready">, limitMs: number, probe: () => void): void {
+    this.host = host;
+    const isLockFree = (): boolean => {
+      try {
+        probe();
+      } catch (thrown) {
+        // The repeated calls report any other trouble.
+        return !isLockedOut(thrown);
+      }
+      this.hold?.reserve();
+      this.claimLock();
+      return true;
+    };
+    this.lockedOut = new LockedOutCalls({ limitMs, isLockFree, repeat: (transaction) => host.ready(transaction) });
+  }
+
+  /** Begins a write transaction. @throws SQLite's error if another program has the lock */
+  beginAtOnce(lock: WriteLock): void {
+    const busy = lock.tryBegin(this.hold ?? undefined);
+    if (busy === null) return this.endLockClaim();
+    this.hold?.budget.noteWriter();
+    this.hold?.budget.noteUse(false);
+    this.claimLock();
+    throw busy;
+  }
+
+  /** As `beginAtOnce`, but it blocks the thread for up to the connection's busy timeout. */
   begin(lock: WriteLock): void {
-    let busy = lock.tryBegin();
-    if (busy === null) return;
+    this.outwait(lock.timeoutMs, () => this.beginAtOnce(lock));
+  }
+
+  /** Repeats what needs the lock, and blocks the thread meanwhile. For a start, or a write that can't be postponed. */
+  outwait(limitMs: number, act: () => unknown): void {
     const startMs = performance.now();
-    try {
-      for (; busy !== null; busy = lock.tryBegin()) {
+    for (;;) {
+      try {
+        act();
+        return this.endLockClaim();
+      } catch (thrown) {
         const waitedMs = performance.now() - startMs;
-        if (waitedMs >= lock.timeoutMs) throw busy;
-        this.own.extend(CLAIM_MS);
+        if (!isLockedOut(thrown) || waitedMs >= limitMs) {
+          this.endLockClaim();
+          throw thrown;
+        }
+        this.claimLock();
         Atomics.wait(SLEEPER, 0, 0, Math.min(0.5 + waitedMs / 10, 20));
       }
-    } finally {
-      if (this.reruns.size === 0) this.own.withdraw();
     }
+  }
+
+  /** @returns whether the call has failed for another program's lock, and the host will hear when to repeat it */
+  waitsAfter(error: unknown, { transaction }: ResourceCall): boolean {
+    return isLockedOut(error) && this.lockedOut?.add(transaction) === true;
+  }
+
+  /** To be called after calls have run, and no connection is in a transaction. */
+  noteAnswers(calls: readonly ResourceCall[], answers: readonly (ResourceAnswer | null)[]): void {
+    this.hold?.resume();
+    if (this.lockedOut?.isEmpty !== false) return;
+    for (const [at, { transaction }] of calls.entries())
+      if (answers[at]?.kind !== "later") this.lockedOut.delete(transaction);
+    if (!this.lockedOut.isWaiting) this.endLockClaim();
   }
 
   /** @returns the calls that may run now. The host hears when the others are to be repeated */
@@ -76,13 +138,17 @@ export class WriteTurns {
     const isContended = this.isContended();
     return calls.filter((call) => {
       const { transaction, began, request } = call;
+      // Work keeps its order, and a locked file is not tried for each call.
+      const hasWork = "work" in request && request.work !== null;
+      if (hasWork && this.lockedOut?.isWaiting === true && this.lockedOut.add(transaction)) return false;
       const isNewRerun =
         (this.losers.has(began) || (isContended && request.act === "work")) &&
         !this.isRerun(transaction) &&
         !this.spent.has(transaction);
       if (isNewRerun) this.awaited.delete(began);
-      if (this.mayPostpone(call, isNewRerun) && (isClaimed ??= this.application.isActive)) {
+      if (this.mayPostpone(call, isNewRerun) && (isClaimed ??= this.isOthersTurn())) {
         if (this.postponed.size === 0) this.postponedSinceMs = performance.now();
+        this.lockedOut?.delete(transaction);
         this.postponed.add(transaction);
         this.pollLater();
         return false;
@@ -109,20 +175,41 @@ export class WriteTurns {
   }
 
   noteSpent(transaction: TransactionId): void {
-    this.noteEnd(transaction);
+    if (transaction === this.inDoubt) this.inDoubt = undefined;
+    if (this.isRerun(transaction)) this.endClaim(transaction);
     this.spent.add(transaction);
   }
 
   /** The branch holds nothing any more. */
   noteEnd(transaction: TransactionId): void {
     if (transaction === this.inDoubt) this.inDoubt = undefined;
+    this.lockedOut?.delete(transaction);
     this.spent.delete(transaction);
     if (this.isRerun(transaction)) this.endClaim(transaction);
   }
 
   close(): void {
     clearTimeout(this.timer);
+    this.lockedOut?.close();
+    this.hold?.close();
+    this.hold = null;
     this.own.withdraw();
+  }
+
+  private isOthersTurn(): boolean {
+    if (!this.application.isActive) return this.hold?.budget.wantsGap() === true;
+    this.hold?.budget.noteClaim();
+    return true;
+  }
+
+  private claimLock(): void {
+    this.wantsLock = true;
+    this.own.extend(CLAIM_MS);
+  }
+
+  private endLockClaim(): void {
+    if (this.wantsLock && this.reruns.size === 0) this.own.withdraw();
+    this.wantsLock = false;
   }
 
   /**
@@ -172,7 +259,7 @@ export class WriteTurns {
   }
 
   private resumeIfDue(nowMs: number): void {
-    if (this.application.isActive) {
+    if (this.isOthersTurn()) {
       if (nowMs - this.postponedSinceMs < LONGEST_POSTPONEMENT_MS) return;
       this.inDoubt = this.oldestPrepared();
     }

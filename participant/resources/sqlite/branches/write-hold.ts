@@ -1,0 +1,105 @@
+/**
+ * Keeps SQLite's write lock between the participant's own writes while a branch is prepared, so that other programs wait
+ * by their busy timeout and meet no guard. Nothing relies on it for safety: the lock changes hands between connections,
+ * and another program can get it at that moment.
+ */
+
+import SqliteDatabase from "better-sqlite3";
+import type Database from "better-sqlite3";
+import { HoldBudget, LONGEST_HOLD_MS } from "./hold-budget.ts";
+
+/** Each write of votes adds rows with a higher turn. */
+const NEWEST_VOTE = "SELECT max(turn) FROM main.nemcon_held";
+const CHECK_MS = 50;
+
+export class WriteHold {
+  readonly budget = new HoldBudget();
+  private readonly journal: Database.Database;
+  private readonly connection: Database.Database;
+  private readonly begin: Database.Statement;
+  private readonly rollback: Database.Statement;
+  private newestVote: Database.Statement<[], number | null> | undefined;
+  /** For each recent turn of `nemcon_held`, when its branches count as in doubt. */
+  private readonly expiries = new Map<number, number>();
+  private latestTurn = 0;
+  /** Until when the youngest prepared branch is worth a hold. */
+  private wantedUntilMs = 0;
+  private timer: NodeJS.Timeout | undefined;
+
+  constructor(journal: Database.Database) {
+    this.journal = journal;
+    this.connection = new SqliteDatabase(journal.name, { timeout: 0, fileMustExist: true });
+    this.begin = this.connection.prepare("BEGIN IMMEDIATE");
+    this.rollback = this.connection.prepare("ROLLBACK");
+  }
+
+  /** Last thing in each transaction of the journal. An aborted branch counts until its guards are gone from the file. */
+  noteVotes(): void {
+    const turn = this.newestTurn();
+    if (turn > this.latestTurn) {
+      const nowMs = performance.now();
+      for (const [earlier, expiryMs] of this.expiries) {
+        if (expiryMs > nowMs) break;
+        this.expiries.delete(earlier);
+      }
+      this.expiries.set(turn, nowMs + LONGEST_HOLD_MS);
+      this.latestTurn = turn;
+    }
+    this.wantedUntilMs = this.expiries.get(turn) ?? 0;
+  }
+
+  /** Another connection of the participant needs the lock, until the next `resume`. */
+  release(): void {
+    this.budget.noteUse(true);
+    this.unlock();
+  }
+
+  /** Takes the lock, or lets it go, as the prepared branches and the budget say. */
+  resume(): void {
+    const isWanted = performance.now() < this.wantedUntilMs;
+    this.budget.noteUse(isWanted);
+    if (isWanted && !this.budget.isSpent) this.lock();
+    else this.unlock();
+    if (isWanted) this.checkLater();
+  }
+
+  /** Keeps a lock that was free just now for the next turn. */
+  reserve(): void {
+    this.lock();
+    this.checkLater();
+  }
+
+  close(): void {
+    clearTimeout(this.timer);
+    this.connection.close();
+  }
+
+  private newestTurn(): number {
+    try {
+      return (this.newestVote ??= this.journal.prepare<[], number | null>(NEWEST_VOTE).pluck()).get() ?? 0;
+    } catch {
+      // A schema tool has dropped the table, which comes back with the next vote.
+      return 0;
+    }
+  }
+
+  private lock(): void {
+    try {
+      if (!this.connection.inTransaction) this.begin.run();
+    } catch {
+      // Another program was faster. Any other trouble is reported by the journal's next write.
+      this.budget.noteWriter();
+    }
+  }
+
+  private unlock(): void {
+    if (this.connection.inTransaction) this.rollback.run();
+  }
+
+  private checkLater(): void {
+    this.timer ??= setTimeout(() => {
+      this.timer = undefined;
+      this.resume();
+    }, CHECK_MS).unref();
+  }
+}
