@@ -88,3 +88,31 @@ test("a kept statement follows the schema, and works in a file without a partici
   attempt("UPDATE t SET n = 2");
   expect(attempt("SELECT * FROM t")).toEqual([{ id: 1, n: 2 }]);
 });
+
+test("a locked attached file holds up only BEGIN IMMEDIATE, and writes still take turns", () => {
+  const { file, attempt, hold, release, other } = open();
+  const archive = new Database(`${file}.archive`).exec("CREATE TABLE old (n); BEGIN IMMEDIATE");
+  onTestFinished(() => void archive.close());
+  attempt(`ATTACH '${file}.archive' AS archive`);
+  hold();
+  expect(attempt(INSERT)).toBeNull();
+  release();
+  expect(attempt("BEGIN IMMEDIATE")).toBeNull();
+  for (const text of [INSERT, "BEGIN"]) expect(attempt(text)).not.toBeNull();
+  expect(hold).toThrow("database is locked");
+  expect(attempt("SELECT changes() AS n")).toEqual([{ n: 1 }]);
+  attempt("COMMIT");
+  other.exec("BEGIN IMMEDIATE");
+  expect(attempt("BEGIN")).toBeNull();
+});
+
+test("under query_only a transaction reads without a turn, and a write fails as in SQLite", () => {
+  const { attempt, hold } = open();
+  attempt(INSERT);
+  hold();
+  for (const text of ["PRAGMA query_only = ON", "BEGIN", "SELECT * FROM t", "COMMIT"])
+    expect(attempt(text)).not.toBeNull();
+  expect(() => attempt(INSERT)).toThrow("readonly");
+  attempt("PRAGMA query_only = OFF");
+  expect(attempt(INSERT)).toBeNull();
+});

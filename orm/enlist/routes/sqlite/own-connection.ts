@@ -147,10 +147,10 @@ export class OwnConnection {
       return execute(prepared);
     }
     this.isDeferred = kind === "begin-deferred";
-    if (kind === "read" || kind === "other" || kind === "begin-deferred" || database.readonly) return execute(prepared);
+    if (kind === "read" || kind === "other" || kind === "begin-deferred" || turn.isReadOnly) return execute(prepared);
     // A bare BEGIN takes the turn at once, or any write to the journal would outdate its snapshot and fail its first write.
     // As in SQLite it never fails: after the timeout its transaction can still read.
-    if (!this.tryBegin(waitedMs))
+    if (!this.tryBegin(waitedMs, kind === "begin-immediate"))
       return kind === "begin" && waitedMs >= turn.timeoutMs ? execute(prepared) : this.wait(waitedMs);
     if (kind !== "write") return begun;
     try {
@@ -161,8 +161,8 @@ export class OwnConnection {
     }
   }
 
-  private tryBegin(waitedMs: number): boolean {
-    this.hasTurn = this.turn.tryBegin(waitedMs);
+  private tryBegin(waitedMs: number, locksAttached = false): boolean {
+    this.hasTurn = this.turn.tryBegin(waitedMs, locksAttached);
     return this.hasTurn;
   }
 
