@@ -10,13 +10,18 @@ def write_turn(database, timeout=5):
     start = time.monotonic()
     while True:
         database.execute("BEGIN IMMEDIATE")
-        with database:
+        try:
             waited = time.monotonic() - start
             is_prepared = database.execute("SELECT 1 FROM nemcon_held LIMIT 1").fetchall()
             gives_way = waited < timeout / 2 and is_claimed(f"{file}-claim-participant")
             if not is_prepared and not gives_way:
                 yield
+                if database.in_transaction:
+                    database.execute("COMMIT")
                 return
+        finally:
+            if database.in_transaction:
+                database.execute("ROLLBACK")
         if waited > timeout:
             raise sqlite3.OperationalError("database is locked")
         claim(f"{file}-claim-application", min(0.02 + waited / 2, 0.2))
