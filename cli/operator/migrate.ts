@@ -99,6 +99,8 @@ function explain(obstacle: MigrationObstacle): { readonly cause: string; readonl
         cause: `${preparedText(obstacle.transactions)} and the participant is down`,
         advice: "A migration could lose committed rows. Start the participant, and run this command while it runs.",
       };
+    default:
+      return obstacle satisfies never;
   }
 }
 

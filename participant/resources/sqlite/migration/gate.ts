@@ -5,7 +5,7 @@
 
 import { existsSync, realpathSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import type Database from "better-sqlite3";
+import Database from "better-sqlite3";
 import type { ResourceResult, TransactionId } from "../../../../protocols/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../../../runtime/engine/index.ts";
 import { migrationPhase } from "./lock.ts";
@@ -28,9 +28,9 @@ export class MigrationGate {
     this.abandon = abandon;
   }
 
-  /** Whether a migration tool has the file. Any other write could fail one of its deferred transactions. */
-  get isRunning(): boolean {
-    return migrationPhase(this.file) === "running";
+  /** Any other write could fail a migration tool's deferred transaction. @throws SQLITE_BUSY while the tool runs */
+  refuseWrites(): void {
+    if (migrationPhase(this.file) === "running") throw new Database.SqliteError("a migration runs", "SQLITE_BUSY");
   }
 
   /** Records that this incarnation stops its votes for a migration. */
