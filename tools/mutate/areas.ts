@@ -223,6 +223,13 @@ export const areas: Readonly<Record<string, Area>> = {
       "test/orm/own-connection.test.ts",
     ],
   },
+  "sqlite-searches": {
+    sources: [
+      ...["blocks", "comparisons", "conditions", "searches"].map((name) => `statements/${name}`),
+      ...["slices", "search-locks", "key-searches"].map((name) => `rows/${name}`),
+    ].map((file) => `${resources}/sqlite/${file}.ts`),
+    tests: [`test/${resources}/sqlite/searches`],
+  },
   external: {
     sources: ["participant/resources/external"],
     tests: [

@@ -38,7 +38,7 @@ import { newBranch, type SqliteBranch } from "../rows/branch.ts";
 import { forUpdate, ownTableLock, type Lock } from "../rows/locks.ts";
 import { ReadSet } from "../rows/read-set.ts";
 import { locksOfUpdate, packRedo, packUpdate, unpackRedo, type KeyMark } from "../rows/redo.ts";
-import type { RowUpdate } from "../rows/rows.ts";
+import type { Image, RowUpdate } from "../rows/rows.ts";
 import { failureOf } from "../statements/failure.ts";
 import type { FileWatch } from "./file-watch.ts";
 import type { OpenBranches } from "./open.ts";
@@ -55,6 +55,8 @@ export class Executor {
   private readonly session: WorkSession;
   private readonly mayPlan: boolean;
   private readonly mayGroup: boolean;
+  /** The locks that a waiting call did not get. While others hold one of them, the call need not run again. */
+  private readonly wanted = new WeakMap<ResourceCall["request"], readonly Lock[]>();
 
   constructor(
     options: SqliteResourceOptions,
@@ -141,7 +143,10 @@ export class Executor {
     const { transaction, request } = call;
     if (request.act === "adopt") {
       const redo = unpackRedo(request.redo);
-      const clashes = obstacleOf(this.open.lockTable.take(transaction, redo.locks));
+      // Table locks come back without their slices, so two branches may hold ones that now exclude each other.
+      const exact = redo.locks.filter(({ mode }) => mode !== "read" && mode !== "change");
+      const clashes = obstacleOf(this.open.lockTable.clashes(transaction, exact));
+      this.open.lockTable.takeAnyway(transaction, redo.locks);
       assert(clashes === null, `two prepared branches hold one lock: ${transaction}: ${clashes?.detail}`);
       const made = { signatures: redo.signatures, rows: redo.rows, marks: redo.marks };
       const { began, votedAtOnce, own, ignoresForeignKeys = false } = redo;
@@ -224,6 +229,9 @@ export class Executor {
     const branch = this.open.branches.get(transaction) ?? newBranch();
     const refusal = this.refuseIfInvalidated(call, branch);
     if (refusal !== null) return refusal;
+    const wanted = this.wanted.get(request);
+    const obstacle = wanted === undefined ? null : obstacleOf(this.open.lockTable.clashes(transaction, wanted));
+    if (obstacle !== null) return this.conflict(call, obstacle);
     if (work === null) return no(call, "STATEMENT_FAILED", "The work's bytes can't be read.", true);
     // Nothing ran, so that the branch is as it was.
     if (work.refused !== undefined) return this.refused(call, work.refused, true);
@@ -234,18 +242,8 @@ export class Executor {
     const isPlain = work.heading.kind === "none" && operations === work.operations;
     const own = isPlain ? null : this.onOwnTables(call, branch, work);
     if (own !== null && "kind" in own) return own;
-    const before = {
-      changes: branch.changes,
-      lastInsertRowid: branch.lastInsertRowid,
-      lastChanges: branch.lastChanges,
-      transaction,
-      others: this.open,
-    };
-    // Only putting earlier changes back shows whether another program has taken their unique values or parents since.
-    const isWhole =
-      branch.brokenKey === null && (branch.changes.rows.length === 0 || branch.seenAt === this.open.checkedAt);
-    const planned =
-      mayPlan && isWhole && !isNative(operations) ? this.session.planner?.attempt(before, operations) : null;
+    const before = this.soFar(transaction, branch);
+    const planned = mayPlan && before.fits ? this.session.planner?.attempt(before, operations) : null;
     if (planned) {
       this.ways.planned += 1;
       return this.decided(call, branch, asAsked(planned, operations), own);
@@ -256,6 +254,13 @@ export class Executor {
       if (error !== this.session.unworkable) throw error;
       return this.unworkable(call, operations, error);
     }
+  }
+
+  private soFar(transaction: TransactionId, branch: SqliteBranch): BranchSoFar {
+    const { changes, lastInsertRowid, lastChanges, brokenKey, seenAt } = branch;
+    // Only putting earlier changes back shows whether another program has taken their unique values or parents since.
+    const fits = brokenKey === null && (changes.rows.length === 0 || seenAt === this.open.checkedAt);
+    return { changes, lastInsertRowid, lastChanges, transaction, others: this.open, fits };
   }
 
   /** The way of a branch that is one update of one row (rows/updates.ts). @returns null: it has to take another one */
@@ -276,13 +281,25 @@ export class Executor {
       // The row gets its age at the commit.
       used = { key: heading, change: usedKey(transaction, mark, 0) };
     }
-    if (!this.mayLock(transaction, planned.update, used)) return null;
+    if (!this.mayLock(transaction, planned.update, planned.before, used)) return null;
     this.ways.planned += 1;
     const vote = { began, votedAtOnce: true, ignoresForeignKeys: this.options.foreignKeys === "off" };
     const redo = packUpdate(planned.update, planned.before, vote, used);
     const { table, key, after, columns } = planned.update;
     const isPrepared = false;
-    this.open.updates.add({ table, key, after, columns, transaction, began, redo, used, isPrepared, held: null });
+    this.open.updates.add({
+      table,
+      key,
+      before: planned.before,
+      after,
+      columns,
+      transaction,
+      began,
+      redo,
+      used,
+      isPrepared,
+      held: null,
+    });
     return { kind: "prepared", vote: "yes", redo, result: ONE_ROW };
   }
 
@@ -292,10 +309,15 @@ export class Executor {
     return this.session.areKeysNew || this.tables.get("keys", { caller, key }) === null;
   }
 
-  private mayLock(transaction: TransactionId, { table, key }: RowUpdate, used: KeyMark | null): boolean {
+  private mayLock(
+    transaction: TransactionId,
+    { table, key, after }: RowUpdate,
+    before: Image,
+    used: KeyMark | null,
+  ): boolean {
     if (this.open.updates.has(table, key, used)) return false;
     if (this.open.lockTable.isEmpty) return true;
-    const locks = locksOfUpdate(table.id, key);
+    const locks = locksOfUpdate(table.id, key, [{ table, row: { key, before, after } }]);
     return (
       this.open.lockTable.clashes(transaction, used === null ? locks : [...locks, ownTableLock(lockOfKey(used.key))])
         .length === 0
@@ -316,12 +338,7 @@ export class Executor {
     operations: readonly DatabaseOperation[],
     own: OwnWork | null,
   ): ResourceAnswer {
-    if (
-      this.mayGroup &&
-      !isNative(operations) &&
-      branch.brokenKey === null &&
-      this.session.planner?.mayShare(before, operations) === true
-    ) {
+    if (this.mayGroup && branch.brokenKey === null && this.session.planner?.mayShare(before, operations) === true) {
       this.session.isShared = true;
       const outcome = asAsked(
         attemptInGroup(this.session.begin(), this.session.committed, before, operations),
@@ -339,9 +356,11 @@ export class Executor {
     this.ways.alone += 1;
     const refusal = this.refuseIfInvalidated(call, branch);
     if (refusal !== null) return refusal;
+    // The snapshot may be a new one.
+    const soFar = this.soFar(call.transaction, branch);
     const outcome = hasSavepoints(operations)
-      ? attemptWithSavepoints(work, this.session.committed, before, branch.savepoints, all)
-      : attempt(work, this.session.committed, before, operations);
+      ? attemptWithSavepoints(work, this.session.committed, soFar, branch.savepoints, all)
+      : attempt(work, this.session.committed, soFar, operations);
     return this.decided(call, branch, asAsked(outcome, operations), own);
   }
 
@@ -380,14 +399,21 @@ export class Executor {
   private succeeded(call: ResourceCall, branch: SqliteBranch, done: Done, own: OwnWork | null): ResourceAnswer {
     const { transaction, request } = call;
     const locks = own === null ? done.locks : [...done.locks, ...own.locks];
-    const obstacle = obstacleOf(this.open.lockTable.take(transaction, locks));
-    if (obstacle !== null) return this.conflict(call, obstacle);
+    const clashes = this.open.lockTable.take(transaction, locks);
+    const obstacle = obstacleOf(clashes);
+    if (obstacle !== null) {
+      this.wanted.set(
+        request,
+        clashes.map(({ lock }) => lock),
+      );
+      return this.conflict(call, obstacle);
+    }
     this.noteReads(branch, readsAmong(done, request));
     branch.began = call.began;
     branch.votedAtOnce = request.act === "prepare";
     branch.changes = done.changes;
     branch.made = done.changes;
-    this.open.highest.take(transaction, done.changes);
+    this.open.highest.take(transaction, { rows: done.fresh });
     branch.lastInsertRowid = done.lastInsertRowid;
     branch.lastChanges = done.lastChanges;
     branch.brokenKey = done.brokenKey;
@@ -488,7 +514,7 @@ function readsAmong({ locks, isForUpdate, savepoints }: Done, request: ResourceC
   return locks.filter(({ mode }) => mode === "read" || mode === "share");
 }
 
-/** Only a statement that runs alone on the work connection has declared types and its branch's last rowid. */
+/** Whether the call is a statement of a joined request. */
 function isNative(operations: ResolvedWork["operations"]): boolean {
   const first = operations[0];
   return first?.kind === "sql" && first.native !== undefined;

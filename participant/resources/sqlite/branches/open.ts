@@ -10,7 +10,7 @@ import { newBranch, type SqliteBranch } from "../rows/branch.ts";
 import type { Guards } from "../rows/guards.ts";
 import { HighestInserts } from "../rows/highest.ts";
 import { type Lock, LockTable } from "../rows/locks.ts";
-import { unpackRedo, type RowChange } from "../rows/redo.ts";
+import { unpackRedo } from "../rows/redo.ts";
 import { UpdateBranches } from "../rows/updates.ts";
 import { WriteTurns } from "./write-turns.ts";
 
@@ -32,12 +32,16 @@ export class OpenBranches implements Others {
 
   /** Makes ordinary branches of those that are one update: all that may happen to a branch may happen to them now. */
   settleUpdates(): void {
-    for (const { transaction, began, redo, isPrepared, held } of this.updates.takeAll()) {
+    for (const row of this.updates.takeAll()) {
+      const { transaction, began, redo, isPrepared, held, table } = row;
       const { signatures, rows, marks, locks, own } = unpackRedo(redo);
       const made = { signatures, rows, marks };
       const phase = isPrepared ? "prepared" : "voting";
       const seenAt = this.checkedAt;
-      this.lockTable.takeAnyway(transaction, locks);
+      this.lockTable.takeAnyway(
+        transaction,
+        locks.map((lock) => (lock.mode === "change" ? { ...lock, slices: [{ table, row }] } : lock)),
+      );
       const votedAtOnce = true;
       const kept = { began, votedAtOnce, changes: made, made, own, seenAt, held };
       this.branches.set(transaction, { ...newBranch(), phase, ...kept });
@@ -77,15 +81,16 @@ export class OpenBranches implements Others {
     this.branches.set(transaction, Object.assign(branch, newBranch(), { overtaken: detail }));
   }
 
-  reservedBy(self: TransactionId): Map<string, bigint> {
-    const reserved = new Map<string, bigint>();
-    for (const [transaction, { changes }] of this.branches)
-      if (transaction !== self)
-        for (const [table, mark] of changes.marks) if (mark > (reserved.get(table) ?? -1n)) reserved.set(table, mark);
+  reservedBy(self: TransactionId, table: string): bigint {
+    let reserved = -1n;
+    for (const [transaction, { changes }] of this.branches) {
+      const mark = changes.marks.get(table) ?? reserved;
+      if (transaction !== self && mark > reserved) reserved = mark;
+    }
     return reserved;
   }
 
-  highestInsert(self: TransactionId, table: string): RowChange | null {
+  highestInsert(self: TransactionId, table: string): bigint | null {
     return this.highest.besides(self, table);
   }
 

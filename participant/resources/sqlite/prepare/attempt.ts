@@ -5,25 +5,23 @@ import type { OperationResult, SqlOperation } from "../../../../runtime/values/i
 import { Refusal, refused } from "../../../sql/refusal.ts";
 import { unmetBy, type ResultBudget } from "../../../sql/results.ts";
 import type { DatabaseOperation, FunctionOperation } from "../../../tables/index.ts";
-import type { WorkConnection } from "./connection.ts";
 import type { Savepoint } from "../rows/branch.ts";
-import { effectOf, locksOfPoint, type ChangedRow, type Footprint } from "../rows/footprint.ts";
-import { checkForeignKeys } from "../rows/foreign-keys.ts";
-import { tableLock, type Lock } from "../rows/locks.ts";
+import type { Lock } from "../rows/locks.ts";
 import type { Changes, RowChange } from "../rows/redo.ts";
-import { rowKeyText, type RowKey, type Rows } from "../rows/rows.ts";
+import type { Rows } from "../rows/rows.ts";
+import { locksOfSearch, readColumn } from "../rows/search-locks.ts";
+import type { Search } from "../statements/conditions.ts";
 import { failureOf, type Failure } from "../statements/failure.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
-import { pointOf } from "../statements/point.ts";
 import type { Analysis } from "../statements/reads.ts";
-import type { Table } from "../statements/schema.ts";
+import { type ColumnReader, searchesOf } from "../statements/searches.ts";
 import type { Statement } from "../statements/statement.ts";
-import { isWord } from "../../../sql/tokens.ts";
 import { callFunction } from "./call-function.ts";
-import { checkRowCount } from "./capture.ts";
-import { passingOver } from "./pass-over.ts";
-import { replay } from "./replay.ts";
+import type { WorkConnection } from "./connection.ts";
+import { EarlierRows } from "./earlier-rows.ts";
+import { Marks } from "./marks.ts";
 import { nativeResultOf, run } from "./run.ts";
+import { TouchedRows } from "./touched-rows.ts";
 
 export interface Done {
   readonly ok: true;
@@ -31,6 +29,7 @@ export interface Done {
   /** The whole branch's, earlier calls included. */
   readonly changes: Changes;
   /** What this call adds. */
+  readonly fresh: readonly RowChange[];
   readonly locks: readonly Lock[];
   readonly lastInsertRowid: bigint;
   readonly lastChanges: number | null;
@@ -57,10 +56,10 @@ export interface Failed {
 
 /** What open branches other than the one given have taken. */
 export interface Others {
-  /** AUTOINCREMENT marks. */
-  reservedBy(self: TransactionId): ReadonlyMap<string, bigint>;
-  /** The row with the largest rowid that one of them inserts into the table; null where there is none. */
-  highestInsert(self: TransactionId, table: string): RowChange | null;
+  /** Their highest AUTOINCREMENT mark for the table of this name; -1 where there is none. */
+  reservedBy(self: TransactionId, table: string): bigint;
+  /** The largest rowid that one of them inserts into the table; null where there is none. */
+  highestInsert(self: TransactionId, table: string): bigint | null;
 }
 
 /** What a branch brings along. */
@@ -70,7 +69,12 @@ export interface BranchSoFar {
   readonly lastChanges: number | null;
   readonly transaction: TransactionId;
   readonly others: Others;
+  /** Whether its changes are known to break no key. Otherwise all of them are put back and checked. */
+  readonly fits: boolean;
 }
+
+/** After so many runs that have missed a row, a call gets all rows. */
+const NARROW_RUNS = 3;
 
 /**
  * Runs inside a transaction of `work`, which it leaves as it was found (or closed, where SQLite closed it).
@@ -85,12 +89,20 @@ export function attempt(
   operations: readonly DatabaseOperation[],
   budget: ResultBudget = { bytes: 0 },
 ): Done | Failed {
-  work.beginBranch();
-  try {
-    return new Attempt(work, committed, before, false, budget).run(operations);
-  } finally {
-    work.capture.take();
-    if (work.db.inTransaction) work.undoBranch();
+  const { rows } = before.changes;
+  // A function should not run twice.
+  const isNarrow = before.fits && operations.every(({ kind }) => kind === "sql");
+  const { bytes } = budget;
+  let wanted = isNarrow ? [] : rows;
+  for (let runs = 1; ; runs += 1) {
+    const each = new Attempt(work, committed, before, false, budget);
+    const outcome = work.undoing(() => each.run(operations, wanted));
+    const { missed, present } = each.earlier;
+    const isProved = outcome.ok && outcome.brokenKey === null && missed.size === 0;
+    if (isProved || wanted.length === rows.length || !work.db.inTransaction) return outcome;
+    // A failure or a broken key may come from any row that was left out.
+    wanted = missed.size > 0 && runs < NARROW_RUNS ? [...present.keys(), ...missed] : rows;
+    budget.bytes = bytes;
   }
 }
 
@@ -101,24 +113,23 @@ export function attemptInGroup(
   before: BranchSoFar,
   operations: readonly DatabaseOperation[],
 ): Done | Failed {
-  return new Attempt(work, committed, before, true, { bytes: 0 }).run(operations);
+  return new Attempt(work, committed, before, true, { bytes: 0 }).run(operations, []);
 }
 
 class Attempt {
+  readonly earlier: EarlierRows;
   private readonly work: WorkConnection;
   private readonly committed: Rows;
   private readonly before: BranchSoFar;
-  /** Then nothing in it can ask for last_insert_rowid(). */
   private readonly isInGroup: boolean;
-  private readonly looked: Lock[] = [];
-  private readonly written = new Set<string>();
   private readonly budget: ResultBudget;
-  private readonly reached = new Set<string>();
+  private readonly touched: TouchedRows;
+  private readonly marks: Marks;
+  private readonly looked: Lock[] = [];
+  private readonly analyses = new Set<Analysis>();
   private isForUpdate = false;
   private lastChanges: number | null;
-
-  /** AUTOINCREMENT marks before the first operation that may move them; null: none came yet. */
-  private marks: ReadonlyMap<string, bigint> | null = null;
+  private lastInsertRowid: bigint;
 
   constructor(work: WorkConnection, committed: Rows, before: BranchSoFar, isInGroup: boolean, budget: ResultBudget) {
     this.budget = budget;
@@ -126,30 +137,28 @@ class Attempt {
     this.isInGroup = isInGroup;
     this.committed = committed;
     this.before = before;
+    this.earlier = new EarlierRows(work, committed, before.changes);
+    this.touched = new TouchedRows(work, committed, this.earlier);
+    this.marks = new Marks(work, before);
     this.lastChanges = before.lastChanges;
+    this.lastInsertRowid = before.lastInsertRowid;
+    work.highestInsert = (table) => before.others.highestInsert(before.transaction, table);
   }
 
-  run(operations: readonly DatabaseOperation[]): Done | Failed {
+  /** @param wanted earlier rows that are put back first */
+  run(operations: readonly DatabaseOperation[], wanted: readonly RowChange[]): Done | Failed {
     try {
-      const { rows, db, capture } = this.work;
-      replay(this.work, this.before.changes);
-      capture.take();
-      const setsLast = this.isInGroup ? this.setsLast(operations) : "maybe";
-      if (setsLast === "maybe") this.work.setLastInsertRowid(this.before.lastInsertRowid);
+      this.earlier.putBack(wanted);
       const results = this.runWatched(operations);
-      const lastInsertRowid = setsLast === "no" ? this.before.lastInsertRowid : this.work.lastInsertRowid();
-      const changes = this.changes();
-      const foreign = checkForeignKeys(rows, this.work.schema, changes);
-      if (!db.inTransaction) throw new Error("the work connection lost its transaction");
-      return {
-        ok: true,
-        results,
-        ...this.effect(changes, foreign.locks),
-        lastInsertRowid,
-        lastChanges: this.lastChanges,
-        brokenKey: foreign.violation,
-        isForUpdate: this.isForUpdate,
-      };
+      const locks = [...this.looked];
+      const { rows, signatures, fresh, brokenKey } = this.touched.effectOn(
+        this.before.changes,
+        locks,
+        this.before.fits,
+      );
+      const changes = { rows, signatures, marks: this.marks.collect() };
+      const { lastInsertRowid, lastChanges, isForUpdate } = this;
+      return { ok: true, results, changes, fresh, locks, lastInsertRowid, lastChanges, brokenKey, isForUpdate };
     } catch (error) {
       return this.failed(failureOf(error));
     }
@@ -164,48 +173,13 @@ class Attempt {
     return watch(operations.map((each) => (each.kind === "sql" ? each.statement : each.name)).join("; "), runAll);
   }
 
-  /** Makes the connection what the branch's own would be before this statement. */
-  private setUpFor({ movesMarks, recursion, mayReplace, functions }: Analysis): void {
-    const { reentry, capture } = this.work;
-    if (movesMarks && this.marks === null) this.reserve();
-    reentry.begin(recursion);
-    capture.watchesReplace = mayReplace && reentry.recursion === "off";
-    if (functions.has("changes")) this.work.setChanges(this.lastChanges ?? 0);
-    if (functions.has("total_changes") && this.before.lastChanges !== null)
-      throw refused(
-        "total_changes() does not count the writes of a branch's earlier calls. Use changes(), or the rows that each statement reports.",
-      );
-  }
-
-  /** Whether last_insert_rowid() will be another one afterwards, of operations that can't ask for it. */
-  private setsLast(operations: readonly DatabaseOperation[]): "yes" | "maybe" | "no" {
-    const { analyst, schema } = this.work;
-    let setsLast: "maybe" | "no" = "no";
-    for (const operation of operations) {
-      if (operation.kind === "function") return "maybe";
-      const { verb, target, mayIgnore } = analyst.parse(operation.statement);
-      if (verb !== "insert" || schema.tables.get(target ?? "")?.rowid === null) continue;
-      if (!mayIgnore) return "yes";
-      setsLast = "maybe";
-    }
-    return setsLast;
-  }
-
   private failed(failure: Failure): Failed {
-    return { ok: false, ...failure, looked: this.looked, written: this.written, reached: this.reached };
-  }
-
-  /** Ids that other branches took are passed over: they may commit, and a gap in AUTOINCREMENT is allowed. */
-  private reserve(): void {
-    const { rows, schema } = this.work;
-    const present = rows.sequences(schema);
-    for (const marks of [this.before.changes.marks, this.before.others.reservedBy(this.before.transaction)])
-      for (const [name, mark] of marks) {
-        if ((present.get(name) ?? -1n) >= mark) continue;
-        rows.setSequence(name, mark);
-        present.set(name, mark);
-      }
-    this.marks = present;
+    // An expression may have failed on a row that meets no condition.
+    const looked = failure.code === "" ? this.looked : this.looked.map(({ resource, mode }) => ({ resource, mode }));
+    const writes = [...this.analyses].filter(({ isReadonly }) => !isReadonly);
+    const written = new Set(writes.flatMap((analysis) => [...analysis.written]));
+    const reached = new Set(writes.flatMap((analysis) => [...analysis.reached]));
+    return { ok: false, ...failure, looked, written, reached };
   }
 
   private call(operation: FunctionOperation): OperationResult {
@@ -213,135 +187,90 @@ class Attempt {
       return callFunction(operation, (statement) => this.operate(statement), this.budget);
     } catch (error) {
       // Its reason may lie in a row that it changed and was told of, and that another branch is changing.
-      if (this.work.db.inTransaction) this.footprintOf(this.changes(), this.looked);
+      if (this.work.db.inTransaction) this.touched.effectOn(this.before.changes, this.looked, this.before.fits);
       throw error;
     }
   }
 
   private operate(operation: SqlOperation): OperationResult {
-    const { analyst, rows, schema } = this.work;
+    const { analyst } = this.work;
     const statement = analyst.parse(operation.statement);
     const bound = bind(operation, statement.tokens);
     const analysis = analyst.analyse(operation.statement, statement);
     if (operation.forUpdate === true) this.isForUpdate = true;
-    for (const table of analysis.written) this.written.add(table);
-    if (!analysis.isReadonly) for (const table of analysis.reached) this.reached.add(table);
-    this.setUpFor(analysis);
-    const pattern = analyst.pattern(statement);
-    const point = pattern === null ? null : pointOf(pattern, bound);
-    // Before it runs: afterwards the key may lead to no row, or to another one.
-    this.looked.push(...looksBefore(analysis, point?.table.id ?? null));
-    if (point !== null) this.looked.push(...locksOfPoint(rows, point));
-    const result = this.runOne(operation, statement, bound, analysis, point?.table.id ?? null);
-    if (!analysis.isReadonly) this.lastChanges = result.rowsAffected;
-    const target = schema.tables.get(statement.target ?? "");
-    this.looked.push(...looksAfter(statement, analysis, point?.table.id ?? null, result, target));
+    this.analyses.add(analysis);
+    this.search(statement, analysis, bound);
+    this.restoreState(statement, analysis);
+    const result = analysis.isReadonly
+      ? run(this.work, operation.statement, analysis, bound, this.budget)
+      : this.write(operation.statement, statement, analysis, bound);
+    if (this.earlier.missed.size > 0) throw MISSED;
     const unmet = unmetBy(statement.verb, result.rowsAffected, operation);
     if (unmet !== null) throw new Refusal("EXPECTATION_FAILED", unmet);
-    return operation.native === undefined ? result : nativeResultOf(this.work, operation, result);
+    return operation.native === undefined
+      ? result
+      : nativeResultOf(operation, result, analysis.columns, this.lastInsertRowid);
   }
 
-  private runOne(
-    operation: SqlOperation,
-    statement: Statement,
-    bound: Bound,
-    analysis: Analysis,
-    point: string | null,
-  ): OperationResult {
-    try {
-      const { others, transaction } = this.before;
-      return passingOver(
-        this.work,
-        statement,
-        analysis,
-        (table) => others.highestInsert(transaction, table),
-        () => run(this.work, operation, statement, bound, this.budget),
-      );
-    } catch (error) {
-      // What an INSERT failed on is a unique value, and `judge` asks who holds one.
-      if (statement.verb !== "insert")
-        for (const table of analysis.searched) if (table !== point) this.looked.push(tableLock(table, "read"));
-      throw error;
-    }
-  }
-
-  /** Every row that this call touched or an earlier one changed, as it is committed and as it would become. */
-  private changes(): (ChangedRow & { readonly isNew: boolean })[] {
-    const { capture, rows, schema } = this.work;
-    const touched = new Map<string, { table: Table; key: RowKey; isNew: boolean }>();
-    for (const { table, key, after } of this.before.changes.rows) {
-      const known = schema.tables.get(table);
-      if (known !== undefined)
-        touched.set(`${table}\0${rowKeyText(known, key)}`, {
-          table: known,
-          key,
-          isNew: after !== null && rows.read(known, key) === null,
-        });
-    }
-    capture.touchReplaced(this.committed);
-    for (const { table, key } of capture.take())
-      touched.set(`${table.id}\0${rowKeyText(table, key)}`, { table, key, isNew: true });
-    checkRowCount(touched.size);
-    return [...touched.values()].map((row) => ({
-      ...row,
-      before: this.committed.read(row.table, row.key),
-      after: rows.read(row.table, row.key),
-    }));
-  }
-
-  private effect(
-    changes: readonly (ChangedRow & { readonly isNew: boolean })[],
-    foreign: readonly Lock[],
-  ): Pick<Done, "changes" | "locks"> {
-    const { rows, signatures, locks } = this.footprintOf(changes, [...this.looked, ...foreign]);
-    return {
-      changes: { signatures, rows, marks: this.marks === null ? this.before.changes.marks : this.newMarks(this.marks) },
-      locks,
+  /** Locks what the statement's text searches, and puts back the branch's own rows among those. */
+  private search({ verb, target }: Statement, analysis: Analysis, { values }: Bound): void {
+    const { earlier, work } = this;
+    const read: ColumnReader = (search, column) => {
+      earlier.putBack(earlier.foundBy([search]));
+      return readColumn(work.rows, search, column);
     };
+    const searches = searchesOf(analysis.searches, values, analysis.isReadonly ? read : undefined);
+    this.lock(searches);
+    const inserted = verb === "insert" ? work.schema.tables.get(target ?? "") : undefined;
+    earlier.putBack([
+      ...earlier.foundBy(searches),
+      ...(inserted === undefined ? [] : earlier.likelyFor(inserted, values)),
+    ]);
   }
 
-  /** @param locks gets more */
-  private footprintOf(changes: readonly (ChangedRow & { readonly isNew: boolean })[], locks: Lock[]): Footprint {
-    return effectOf(changes, locks, (at) => changes[at]?.isNew === false);
+  private lock(searches: readonly Search[]): void {
+    for (const search of searches) this.looked.push(...locksOfSearch(this.committed, search));
   }
 
-  private newMarks(start: ReadonlyMap<string, bigint>): Map<string, bigint> {
-    const { rows, schema } = this.work;
-    const now = rows.sequences(schema);
-    const raised = new Map([...now].filter(([name, mark]) => start.get(name) !== mark));
-    const isFine = ([name, mark]: [string, bigint]): boolean =>
-      schema.tables.get(name.toLowerCase())?.autoincrement === true && mark >= (start.get(name) ?? 0n);
-    if ([...start.keys()].some((name) => !now.has(name)) || ![...raised].every(isFine))
+  /** Makes the connection what the branch's own would be before this statement. */
+  private restoreState({ verb, target }: Statement, analysis: Analysis): void {
+    const { functions, mayIgnore, recursion } = analysis;
+    this.marks.reserve(analysis);
+    // Such an INSERT may leave the last rowid as it is.
+    const mayKeepRowid = verb === "insert" && this.hasRowid(target) && (mayIgnore || recursion !== null);
+    if (mayKeepRowid || functions.has("last_insert_rowid")) this.work.setLastInsertRowid(this.lastInsertRowid);
+    if (functions.has("changes")) this.work.setChanges(this.lastChanges ?? 0);
+    if (functions.has("total_changes") && this.before.lastChanges !== null)
       throw refused(
-        "A trigger writes to sqlite_sequence, where conflicts between branches can't be detected. Leave that table to AUTOINCREMENT.",
+        "total_changes() does not count the writes of a branch's earlier calls. Use changes(), or the rows that each statement reports.",
       );
-    return new Map([...this.before.changes.marks, ...raised]);
+  }
+
+  private hasRowid(target: string | null): boolean {
+    return this.work.schema.tables.get(target ?? "")?.rowid !== null;
+  }
+
+  private write(sql: string, { verb, target }: Statement, analysis: Analysis, bound: Bound): OperationResult {
+    const { work } = this;
+    const { capture, triggers } = work;
+    triggers.begin(analysis.recursion);
+    const replacesUnseen = analysis.mayReplace && triggers.recursion === "off";
+    capture.begin(replacesUnseen, analysis.mayIgnore);
+    try {
+      const text = work.highestInsert(target ?? "") === null ? sql : analysis.numbered;
+      const result = run(work, text, analysis, bound, this.budget);
+      this.lastChanges = result.rowsAffected;
+      if (verb === "insert" && this.hasRowid(target) && result.rowsAffected > 0)
+        this.lastInsertRowid = work.lastInsertRowid();
+      this.touched.collect(replacesUnseen);
+      return result;
+    } finally {
+      const searches = [...triggers.searches, ...capture.searches];
+      this.lock(searches);
+      this.earlier.check(analysis, searches, capture.writes);
+    }
   }
 }
 
-/** What it reads through cursors of its own, and what triggers read. Whole tables, but for the one whose row the statement names by key. */
-function looksBefore(analysis: Analysis, point: string | null): Lock[] {
-  const own = [...analysis.scanned].filter((table) => table !== point);
-  return [...own, ...analysis.readInside].map((table) => tableLock(table, "read"));
-}
-
-/**
- * What it searched with the cursor that writes: whole tables, but for the row named by key and for rows that an
- * INSERT of counted tuples put or updated itself (those are locked as changed).
- */
-function looksAfter(
-  statement: Statement,
-  analysis: Analysis,
-  point: string | null,
-  result: OperationResult,
-  target: Table | undefined,
-): Lock[] {
-  const isCounted = statement.verb === "insert" && statement.tuples === result.rowsAffected;
-  const searched = new Set(
-    [...analysis.searched].filter((table) => table !== point && !(isCounted && table === target?.id)),
-  );
-  const mayIgnore = statement.mayIgnore || target?.tokens.some((token) => isWord(token, "IGNORE")) === true;
-  // A row that was left alone tells that another one stood in its way.
-  if (mayIgnore && !isCounted && target !== undefined && statement.verb !== "delete") searched.add(target.id);
-  return [...searched].map((table) => tableLock(table, "read"));
-}
+/** Ends a run that has missed an earlier row. No caller sees it. */
+const MISSED = new Refusal("STATEMENT_FAILED", "to be run again");

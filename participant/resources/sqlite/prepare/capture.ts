@@ -2,15 +2,20 @@
 
 import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { keyNames, type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
-import { valuesHeld } from "../rows/held.ts";
 import { Refusal } from "../../../sql/refusal.ts";
-import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";
+import { valuesHeld } from "../rows/held.ts";
+import { isSameImage } from "../rows/images.ts";
+import { keyColumnsOf, type PartialRow, searchesOfInsert, type Step } from "../rows/key-searches.ts";
+import { keyNames, type RowKey, type Rows } from "../rows/rows.ts";
+import type { Search } from "../statements/conditions.ts";
+import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
 
-export interface Touched {
+/** One write, with the values of the row's unique and foreign keys. */
+export interface Write extends Step {
   readonly table: Table;
-  readonly key: RowKey;
+  /** The row's own key before and after, as far as the row is there. */
+  readonly keys: readonly RowKey[];
 }
 
 /** A branch keeps about a kilobyte of memory for each row, and its process does nothing else while it collects them. */
@@ -32,86 +37,127 @@ interface Taken {
   readonly values: readonly SqlValue[];
 }
 
+/** A table with the columns that its triggers pass, after the row's own key. */
+interface Captured {
+  readonly table: Table;
+  readonly columns: readonly number[];
+}
+
+const EVENTS = [
+  { event: "INSERT", rows: ["new"] },
+  { event: "UPDATE", rows: ["old", "new"] },
+  { event: "DELETE", rows: ["old"] },
+] as const;
+
 /**
  * Only keys are kept. What a row was and becomes is read by key afterwards: triggers and cascades change rows
  * in an order that no single call shows.
  */
 export class Capture {
-  private readonly touchedRows = new Map<string, Touched>();
-  private readonly tables: readonly Table[];
-  private isQuiet = false;
+  /** Those of the last statement. */
+  writes: Write[] = [];
+  /** The rows that may have been in the way of its INSERTs. */
+  searches: Search[] = [];
   private taken: Taken[] = [];
-  /** Without `recursive_triggers`, rows that REPLACE deletes fire no trigger. They are found by the values that they lost. */
-  watchesReplace = false;
+  private readonly tables: readonly Captured[];
+  private watchesReplace = false;
+  private watchesInserts = false;
 
   /** @param db gets TEMP triggers */
   constructor(db: Database.Database, schema: Schema) {
-    this.tables = [...schema.tables.values()].filter((table) => table.refusal === null);
-    const options = { safeIntegers: true, varargs: true };
-    db.function("nemcon_touch", options, (position: unknown, ...keys: unknown[]) => {
-      this.note(Number(position), keys as SqlValue[]);
-      return Number(this.watchesReplace);
+    const tables = [...schema.tables.values()].filter((table) => table.refusal === null);
+    this.tables = tables.map((table) => ({ table, columns: keyColumnsOf(table) }));
+    const define = (name: string, note: (captured: Captured, values: SqlValue[]) => void): void => {
+      db.function(name, { safeIntegers: true, varargs: true }, (position: bigint, ...values: SqlValue[]) => {
+        note(this.tables[Number(position)] as Captured, values);
+        return Number(this.watchesReplace);
+      });
+    };
+    for (const { event } of EVENTS) define(`nemcon_${event}`, (captured, values) => this.note(captured, event, values));
+    define("nemcon_take", ({ table }, [place, ...values]) => {
+      this.taken.push({ table, index: table.unique[Number(place)] as UniqueIndex, values });
     });
-    db.function("nemcon_take", options, (position: unknown, place: unknown, ...values: unknown[]) => {
-      const table = this.tables[Number(position)];
-      const index = table?.unique[Number(place)];
-      if (table !== undefined && index !== undefined) this.taken.push({ table, index, values: values as SqlValue[] });
-      return null;
+    define("nemcon_try", (captured, values) => {
+      const { key, row } = rowIn(captured, values, 0);
+      this.searches.push(
+        ...searchesOfInsert(captured.table, captured.table.rowid === null ? null : (key[0] ?? null), row),
+      );
     });
-    for (const [at, table] of this.tables.entries())
-      for (const event of ["INSERT", "UPDATE", "DELETE"] as const) db.exec(triggerSql(table, at, event));
+    db.function("nemcon_watches_inserts", () => Number(this.watchesInserts));
+    db.exec(this.tables.flatMap(triggersOf).join(";"));
   }
 
-  private note(position: number, keys: readonly SqlValue[]): void {
-    const table = this.tables[position];
-    if (table === undefined || this.isQuiet) return;
-    const width = table.rowid === null ? table.key.length : 1;
-    for (let start = 0; start < keys.length; start += width) this.touch(table, keys.slice(start, start + width));
+  /**
+   * Before each statement.
+   *
+   * @param watchesReplace without `recursive_triggers`, rows that REPLACE deletes fire no trigger
+   * @param watchesInserts an INSERT may meet a row without failing
+   */
+  begin(watchesReplace: boolean, watchesInserts: boolean): void {
+    this.watchesReplace = watchesReplace;
+    this.watchesInserts = watchesInserts;
+    this.writes = [];
+    this.searches = [];
+    this.taken = [];
   }
 
-  private touch(table: Table, key: RowKey): void {
-    const id = `${table.id}\0${rowKeyText(table, key)}`;
-    if (!this.touchedRows.has(id)) this.touchedRows.set(id, { table, key });
-    checkRowCount(this.touchedRows.size);
+  private note(captured: Captured, event: string, values: readonly SqlValue[]): void {
+    const { table } = captured;
+    const { key, row } = rowIn(captured, values, 0);
+    if (event === "INSERT") this.writes.push({ table, keys: [key], before: null, after: row });
+    else if (event === "DELETE") this.writes.push({ table, keys: [key], before: row, after: null });
+    else {
+      const next = rowIn(captured, values, values.length / 2);
+      this.writes.push({
+        table,
+        keys: isSameImage(key, next.key) ? [key] : [key, next.key],
+        before: row,
+        after: next.row,
+      });
+    }
+    checkRowCount(this.writes.length);
   }
 
-  /** Touches the committed rows that had a unique value which another row has taken. */
-  touchReplaced(committed: Rows): void {
-    for (const { table, index, values } of this.taken) {
+  /** The committed rows with a unique value that the statement has given to a row. REPLACE may have deleted them. */
+  replaced(committed: Rows): { readonly table: Table; readonly key: RowKey }[] {
+    return this.taken.flatMap(({ table, index, values }) => {
       const equal = index.terms.map((term, at) => `${term} = ? COLLATE ${index.collations[at]}`);
       const sql = `SELECT ${keyNames(table).map(quoteName).join()} FROM main.${quoteName(table.name)} WHERE ${[...equal, index.condition].join(" AND ")}`;
-      for (const key of committed.prepare(sql).all(...values)) this.touch(table, key);
-    }
-  }
-
-  /** Changes that are ours and not the statement's. */
-  quietly(change: () => void): void {
-    this.isQuiet = true;
-    try {
-      change();
-    } finally {
-      this.isQuiet = false;
-    }
-  }
-
-  /** What was touched since the last call. */
-  take(): Touched[] {
-    const touched = [...this.touchedRows.values()];
-    this.touchedRows.clear();
-    this.taken = [];
-    return touched;
+      return committed
+        .prepare(sql)
+        .all(...values)
+        .map((key) => ({ table, key }));
+    });
   }
 }
 
-function triggerSql(table: Table, at: number, event: "INSERT" | "UPDATE" | "DELETE"): string {
-  const names = keyNames(table);
-  const of = (row: string): string[] => names.map((name) => `${row}.${quoteName(name)}`);
-  const keys = [...(event === "INSERT" ? [] : of("old")), ...(event === "DELETE" ? [] : of("new"))];
-  const isNew = names.map((name) => `${quoteName(name)} = new.${quoteName(name)}`).join(" AND ");
-  const takes = (event === "DELETE" ? [] : valuesHeld(table)).map(
+function rowIn(
+  { table, columns }: Captured,
+  values: readonly SqlValue[],
+  start: number,
+): { readonly key: RowKey; readonly row: PartialRow } {
+  const keyEnd = start + (table.rowid === null ? table.key.length : 1);
+  const row: (SqlValue | undefined)[] = [];
+  for (const [at, column] of columns.entries()) row[column] = values[keyEnd + at];
+  return { key: values.slice(start, keyEnd), row };
+}
+
+function triggersOf({ table, columns }: Captured, position: number): string[] {
+  const name = `main.${quoteName(table.name)}`;
+  const key = keyNames(table).map(quoteName);
+  const passed = [...key, ...columns.map((at) => quoteName(table.columns[at]?.name ?? ""))];
+  const valuesOf = (rows: readonly string[]): string =>
+    [position, ...rows.flatMap((row) => passed.map((column) => `${row}.${column}`))].join();
+  const isNew = key.map((column) => `${column} = new.${column}`).join(" AND ");
+  const takes = valuesHeld(table).map(
     (index) =>
-      `SELECT nemcon_take(${[at, table.unique.indexOf(index), ...index.terms].join()}) FROM main.${quoteName(table.name)} WHERE ${isNew} AND ${index.condition};`,
+      `SELECT nemcon_take(${[position, table.unique.indexOf(index), ...index.terms].join()}) FROM ${name} WHERE ${isNew} AND ${index.condition};`,
   );
-  return `CREATE TEMP TRIGGER "nemcon_${event.toLowerCase()}_${at}" AFTER ${event} ON main.${quoteName(table.name)}
-    WHEN nemcon_touch(${[at, ...keys].join(", ")}) BEGIN ${takes.join(" ") || "SELECT 1;"} END`;
+  return [
+    `CREATE TEMP TRIGGER nemcon_try_${position} BEFORE INSERT ON ${name} WHEN nemcon_watches_inserts() BEGIN SELECT nemcon_try(${valuesOf(["new"])}); END`,
+    ...EVENTS.map(
+      ({ event, rows }) =>
+        `CREATE TEMP TRIGGER nemcon_${event}_${position} AFTER ${event} ON ${name} WHEN nemcon_${event}(${valuesOf(rows)}) BEGIN SELECT 1; ${event === "DELETE" ? "" : takes.join(" ")} END`,
+    ),
+  ];
 }

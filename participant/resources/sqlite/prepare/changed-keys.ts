@@ -3,21 +3,24 @@
 import type { ChangedRow } from "../rows/footprint.ts";
 import { rowKeyText, type RowKey } from "../rows/rows.ts";
 import type { Table } from "../statements/schema.ts";
-import type { BranchSoFar } from "./attempt.ts";
+import type { ChangeIndex } from "../rows/change-index.ts";
 
 type Change = Pick<ChangedRow, "key" | "after">;
 
 export class ChangedKeys {
   private readonly keys = new Set<string>();
-  hasDeleted = false;
+  hasDeleted: boolean;
   /** The highest integer that begins a key; null: none does. */
-  highest: bigint | null = null;
+  highest: bigint | null;
   private readonly table: Table;
+  private readonly earlier: ReturnType<ChangeIndex["in"]> | undefined;
 
-  /** @param earlier the changes of the branch's earlier calls, to any table */
-  constructor(table: Table, earlier: BranchSoFar["changes"]["rows"]) {
+  /** @param earlier the changes of the branch's earlier calls, if it has any */
+  constructor(table: Table, earlier: ChangeIndex | null) {
     this.table = table;
-    for (const change of earlier) if (change.table === table.id) this.add(change);
+    this.earlier = earlier?.in(table);
+    this.hasDeleted = (this.earlier?.deletes ?? 0) > 0;
+    this.highest = table.rowid === null ? null : (this.earlier?.highestInsert ?? null);
   }
 
   add({ key, after }: Change): void {
@@ -29,6 +32,7 @@ export class ChangedKeys {
 
   /** @param key null: any row */
   has(key: RowKey | null): boolean {
-    return key === null ? this.keys.size > 0 : this.keys.has(rowKeyText(this.table, key));
+    if (key === null) return this.keys.size + (this.earlier?.size ?? 0) > 0;
+    return this.keys.has(rowKeyText(this.table, key)) || this.earlier?.get(key) !== undefined;
   }
 }

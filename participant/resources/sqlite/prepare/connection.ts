@@ -8,7 +8,7 @@ import { Analyst, type AnalystOptions } from "../statements/reads.ts";
 import { isGuard, type Schema, schemaVersion } from "../statements/schema.ts";
 import { addBareTables } from "./bare-tables.ts";
 import { Capture } from "./capture.ts";
-import { Reentry } from "./reentry.ts";
+import { UserTriggers } from "./user-triggers.ts";
 import { hideTriggers } from "./trigger-guard.ts";
 
 export interface WorkOptions extends AnalystOptions {
@@ -18,6 +18,8 @@ export interface WorkOptions extends AnalystOptions {
   /** Runs the statements of a call, whose time nothing bounds. */
   readonly watch?: (<Result>(statement: string, run: () => Result) => Result) | undefined;
 }
+
+const LAST_ROWID = 2n ** 63n - 1n;
 
 /** Lasts as long as the application's schema: the triggers that capture name its columns. */
 export class WorkConnection {
@@ -29,11 +31,13 @@ export class WorkConnection {
   /** Writes without triggers and foreign keys. */
   readonly bare: Rows;
   readonly capture: Capture;
-  readonly reentry: Reentry;
+  readonly triggers: UserTriggers;
   readonly analyst: Analyst;
   readonly lock: WriteLock;
   /** The schema version under which it can be used; null: none before `renew`. */
   version: number | null = null;
+  /** Gives the largest rowid that other branches than the running one insert into a table. */
+  highestInsert: (table: string) => bigint | null = () => null;
   /** Those of the analyst, which only compile, and `db`. */
   private readonly connections: Database.Database[] = [];
 
@@ -46,9 +50,12 @@ export class WorkConnection {
       this.db.exec("PRAGMA cache_spill = OFF; PRAGMA wal_autocheckpoint = 0; PRAGMA temp_store = MEMORY");
       // An insert here sets what last_insert_rowid() and changes() say.
       this.db.exec("CREATE TEMP TABLE nemcon_last(id INTEGER PRIMARY KEY)");
+      this.db.function("nemcon_rowid", { safeIntegers: true }, (table: string, largest: bigint | null) =>
+        this.rowidAfter(table, largest),
+      );
       this.rows = new Rows(this.db);
       this.bare = new Rows(this.db, true);
-      this.reentry = new Reentry(this.db, schema);
+      this.triggers = new UserTriggers(this.db, schema);
       this.capture = new Capture(this.db, schema);
       this.analyst = new Analyst(this.connect("off"), this.connect("on"), schema, options);
       this.lock = new WriteLock(this.db);
@@ -56,6 +63,12 @@ export class WorkConnection {
       this.close();
       throw error;
     }
+  }
+
+  /** @returns null: SQLite's own choice is past the other branches' rowids */
+  private rowidAfter(table: string, largest: bigint | null): bigint | null {
+    const taken = this.highestInsert(table);
+    return taken !== null && taken > (largest ?? 0n) && taken < LAST_ROWID ? taken + 1n : null;
   }
 
   private connect(foreignKeys: "on" | "off"): Database.Database {
@@ -74,7 +87,7 @@ export class WorkConnection {
     const isHidden = (name: string): boolean => isGuard(name) || this.schema.indexTriggers.includes(name);
     const rewrite = (): void => {
       if (schemaVersion(this.db) !== version) return;
-      this.reentry.rewrite();
+      this.triggers.rewrite();
       addBareTables(this.db, this.schema);
     };
     const versions = this.connections.map((db) => hideTriggers(db, isHidden, db === this.db ? rewrite : undefined));
@@ -85,13 +98,18 @@ export class WorkConnection {
     this.bare.prepare("ROLLBACK").run();
   }
 
-  beginBranch(): void {
+  /** Runs one branch's call, and takes its writes back. */
+  undoing<Result>(run: () => Result): Result {
     this.bare.prepare("SAVEPOINT nemcon_branch").run();
-  }
-
-  undoBranch(): void {
-    this.bare.prepare("ROLLBACK TO nemcon_branch").run();
-    this.bare.prepare("RELEASE nemcon_branch").run();
+    try {
+      return run();
+    } finally {
+      this.capture.begin(false, false);
+      if (this.db.inTransaction) {
+        this.bare.prepare("ROLLBACK TO nemcon_branch").run();
+        this.bare.prepare("RELEASE nemcon_branch").run();
+      }
+    }
   }
 
   /** What last_insert_rowid() says is the connection's in SQLite; here it is the branch's. */

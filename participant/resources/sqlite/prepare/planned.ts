@@ -18,18 +18,22 @@ import { ChangedKeys } from "./changed-keys.ts";
 import { unmetBy, sizeOf } from "../../../sql/results.ts";
 import { codeOf, failureOf } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";
+import { ChangeIndex } from "../rows/change-index.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
 import { type ChangedRow, effectOf, locksOfPoint } from "../rows/footprint.ts";
-import { type Sharing, sharingOf } from "../statements/group.ts";
+import { isShareable } from "../statements/group.ts";
 import { isSame, keysOf, rowidKey } from "../rows/keys.ts";
 import { type Lock, rowLock, valueLock } from "../rows/locks.ts";
+import { searchesOfInsert } from "../rows/key-searches.ts";
+import { locksOfSearch } from "../rows/search-locks.ts";
 import { changedAt } from "../rows/redo.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
 import { isKey, type NewValue, type Plan, planOf, type Source } from "../statements/plan.ts";
 import { type Operand, valueOf } from "../statements/comparisons.ts";
 import { type Point, pointOf } from "../statements/point.ts";
 import { parseSavepoint } from "../statements/savepoint.ts";
-import { bindings } from "../statements/reads.ts";
+import { nativeResultOf } from "./run.ts";
+import { bindings, type ResultColumns } from "../statements/reads.ts";
 import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
 import type { Column, Schema, Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
@@ -43,6 +47,7 @@ interface Ready {
   readonly plan: Plan;
   readonly prepared: Prepared;
   readonly columns: readonly string[];
+  readonly described: ResultColumns;
   /** How it updates one row by its rowid, and no key of it; null: it does more, or something else. */
   readonly update: UpdateByRowid | null;
 }
@@ -58,7 +63,7 @@ interface UpdateByRowid {
 interface Known {
   /** null: to be tried out. */
   readonly ready: Ready | null;
-  readonly sharing: Sharing;
+  readonly isShareable: boolean;
 }
 
 const TEXTS_KEPT = 512;
@@ -167,12 +172,7 @@ export class Planner {
     // Changes of earlier calls would have to be put back first.
     if (before.changes.rows.length > 0 || before.changes.marks.size > 0) return false;
     try {
-      return operations.every((operation) => {
-        if (operation.kind === "function") return false;
-        const { sharing } = this.find(operation);
-        if (sharing !== "unless-null") return sharing === "always";
-        return !Object.values(operation.parameters).includes(null);
-      });
+      return operations.every((operation) => operation.kind === "sql" && this.find(operation).isShareable);
     } catch (error) {
       if (!isOfStatement(error)) throw error;
       return false;
@@ -195,12 +195,13 @@ export class Planner {
     const statement = analyst.parse(text);
     const analysis = analyst.analyse(text, statement);
     const pattern = analyst.pattern(statement);
-    const known = { ready: null, sharing: sharingOf(statement, analysis, schema, pattern) };
+    const known = { ready: null, isShareable: isShareable(statement, analysis, schema, pattern) };
     const plan = planOf(statement, analysis, schema, pattern);
     if (plan === null) return known;
     const prepared = this.rows.prepare(plan.kind === "select" ? text : plan.sql);
-    const columns = analyst.columnsOf(text);
-    return { ...known, ready: { statement, plan, prepared, columns, update: updateByRowid(plan) } };
+    const described = analysis.columns;
+    const columns = described.map(({ name }) => name);
+    return { ...known, ready: { statement, plan, prepared, columns, described, update: updateByRowid(plan) } };
   }
 }
 
@@ -232,6 +233,7 @@ class PlannedAttempt {
   /** By table. It has the first `indexed` of `changes`. Most branches have one statement, and never need it. */
   private changedKeys: Map<Table, ChangedKeys> | null = null;
   private indexed = 0;
+  private readonly earlier: ChangeIndex | null;
   private readonly results: OperationResult[] = [];
   private lastInsertRowid: bigint;
   private bytes = 0;
@@ -239,6 +241,7 @@ class PlannedAttempt {
   constructor(planner: Planner, before: BranchSoFar) {
     this.planner = planner;
     this.before = before;
+    this.earlier = before.changes.rows.length === 0 ? null : ChangeIndex.of(planner.schema, before.changes);
     this.lastInsertRowid = before.lastInsertRowid;
   }
 
@@ -263,7 +266,11 @@ class PlannedAttempt {
           written: this.written(known),
           reached: new Set(),
         };
-      this.results.push(result);
+      this.results.push(
+        operation.native === undefined
+          ? result
+          : nativeResultOf(operation, result, known.described, this.lastInsertRowid),
+      );
       if (known.statement.verb !== "select") lastChanges = result.rowsAffected;
     }
     const { changes } = this.before;
@@ -275,13 +282,14 @@ class PlannedAttempt {
       ok: true,
       results: this.results,
       changes: {
-        rows: changes.rows.length === 0 ? rows : [...changes.rows, ...rows],
+        rows: this.earlier?.replace(new Set(), rows) ?? rows,
         signatures: changes.rows.length === 0 ? signatures : new Map([...changes.signatures, ...signatures]),
         marks: changes.marks,
       },
       locks,
       lastInsertRowid: this.lastInsertRowid,
       lastChanges,
+      fresh: rows,
       brokenKey: null,
       isForUpdate,
     };
@@ -336,6 +344,9 @@ class PlannedAttempt {
     // SQLite would choose it.
     if (table.rowid !== null && typeof rowid !== "bigint") throw beyond;
     if (this.hasChanged(table, key)) throw beyond;
+    if (sets !== null)
+      for (const search of searchesOfInsert(table, table.rowid === null ? null : (rowid ?? null), given))
+        this.looked.push(...locksOfSearch(this.planner.rows, search));
     const row = id === null ? prepared.get(...sourced(plan.sources, bound, given)) : undefined;
     if (row === undefined) {
       if (typeof rowid === "bigint" && table.rowid !== null) this.lastInsertRowid = rowid;
@@ -372,7 +383,7 @@ class PlannedAttempt {
     const pass = (rowid: SqlValue): void => {
       if (typeof rowid === "bigint" && (typeof highest !== "bigint" || rowid > highest)) highest = rowid;
     };
-    pass(others.highestInsert(transaction, table.id)?.key[0] ?? null);
+    pass(others.highestInsert(transaction, table.id));
     const changed = this.changedIn(table);
     // A deleted row's rowid may be free again.
     if (changed?.hasDeleted === true) throw beyond;
@@ -433,7 +444,7 @@ class PlannedAttempt {
     if (this.changes.length === 0 && rows.length === 0) return null;
     const byTable = (this.changedKeys ??= new Map<Table, ChangedKeys>());
     const keysIn = (each: Table): ChangedKeys => {
-      const keys = byTable.get(each) ?? new ChangedKeys(each, rows);
+      const keys = byTable.get(each) ?? new ChangedKeys(each, this.earlier);
       byTable.set(each, keys);
       return keys;
     };

@@ -11,59 +11,56 @@ import { refused } from "../../../sql/refusal.ts";
 import { countRow, type ResultBudget } from "../../../sql/results.ts";
 import type { WorkConnection } from "./connection.ts";
 import type { Bound } from "../statements/parameters.ts";
-import { bindings } from "../statements/reads.ts";
-import type { Statement } from "../statements/statement.ts";
+import { type Analysis, bindings, type ResultColumns } from "../statements/reads.ts";
 
 type Prepared = Database.Statement<unknown[], SqlValue[]>;
 
 /** @throws Refusal, or SQLite's error; then the statement has left nothing behind but for OR FAIL, and the whole call is undone */
 export function run(
   work: WorkConnection,
-  operation: SqlOperation,
-  statement: Statement,
+  text: string,
+  analysis: Analysis,
   bound: Bound,
   budget: ResultBudget,
 ): OperationResult {
-  const prepared = work.rows.prepare(operation.statement);
+  const prepared = work.rows.prepare(text);
   const parameters = bindings(bound);
   if (!prepared.reader) {
     const { changes } = prepared.run(...parameters);
     stillInside(work);
     return { rowsAffected: changes, columns: [], rows: [] };
   }
-  const { columns, rows } = collect(prepared, parameters, budget);
+  const columns = analysis.columns.map(({ name }) => name);
+  const rows = collect(prepared, parameters, budget);
   stillInside(work);
-  const rowsAffected =
-    statement.verb === "select" ? rows.length : Number(work.rows.prepare("SELECT changes()").get()?.[0] ?? 0n);
+  const rowsAffected = analysis.isReadonly
+    ? rows.length
+    : Number(work.rows.prepare("SELECT changes()").get()?.[0] ?? 0n);
   return { rowsAffected, columns, rows };
 }
 
 /** Adds what better-sqlite3 reports of a statement that has just run. @throws Refusal */
 export function nativeResultOf(
-  work: WorkConnection,
-  { statement, native }: SqlOperation,
+  { native }: SqlOperation,
   { rows, rowsAffected: changes }: OperationResult,
+  columns: ResultColumns,
+  lastInsertRowid: bigint,
 ): OperationResult {
   if (native !== "query") throw refused(`Only MariaDB and MySQL take a native ${native}.`);
-  const prepared = work.rows.prepare(statement);
-  const columns = prepared.reader ? prepared.columns().map(({ name, type }) => ({ name, type })) : [];
-  const lastInsertRowid = String(work.lastInsertRowid());
-  return nativeResult({ head: { database: "sqlite", columns, changes, lastInsertRowid }, rows });
+  return nativeResult({
+    head: { database: "sqlite", columns, changes, lastInsertRowid: String(lastInsertRowid) },
+    rows,
+  });
 }
 
 /** @throws Refusal LIMIT_EXCEEDED, or STATEMENT_FAILED for text that is not UTF-8 */
-export function collect(
-  prepared: Prepared,
-  parameters: readonly unknown[],
-  budget: ResultBudget,
-): { columns: string[]; rows: SqlValue[][] } {
-  const columns = prepared.columns().map((column) => column.name);
+function collect(prepared: Prepared, parameters: readonly unknown[], budget: ResultBudget): SqlValue[][] {
   const rows: SqlValue[][] = [];
   for (const row of prepared.iterate(...parameters)) {
     rows.push(row);
     countRow(row, rows.length, budget);
   }
-  return { columns, rows };
+  return rows;
 }
 
 /** A rollback inside a statement (RAISE(ROLLBACK) out of sight) ends the transaction under it. */

@@ -55,6 +55,7 @@ class Stretches {
   private savepoints: readonly Savepoint[];
   private readonly results: OperationResult[] = [];
   private locks: readonly Lock[] = [];
+  private fresh: Done["fresh"] = [];
   private isForUpdate = false;
   private readonly budget: ResultBudget = { bytes: 0 };
 
@@ -80,8 +81,8 @@ class Stretches {
     }
     // Also without statements: it finds the deferred keys that are broken in what a ROLLBACK TO brought back.
     const last = this.attempt(stretch);
-    const { results, locks, isForUpdate, savepoints } = this;
-    return last.ok ? { ...last, results, locks, isForUpdate, savepoints } : last;
+    const { results, locks, fresh, isForUpdate, savepoints } = this;
+    return last.ok ? { ...last, results, locks, fresh, isForUpdate, savepoints } : last;
   }
 
   private attempt(stretch: readonly DatabaseOperation[]): Done | Failed {
@@ -92,9 +93,11 @@ class Stretches {
       changes: outcome.changes,
       lastInsertRowid: outcome.lastInsertRowid,
       lastChanges: outcome.lastChanges,
+      fits: outcome.brokenKey === null,
     };
     this.results.push(...outcome.results);
     this.locks = [...this.locks, ...outcome.locks];
+    this.fresh = [...this.fresh, ...outcome.fresh];
     this.isForUpdate ||= outcome.isForUpdate;
     return outcome;
   }
@@ -143,6 +146,6 @@ class Stretches {
         "CONFLICT",
         `Someone outside nemcon wrote to what the savepoint ${name} holds: ${difference}. Begin again.`,
       );
-    this.soFar = { ...this.soFar, changes };
+    this.soFar = { ...this.soFar, changes, fits: false };
   }
 }

@@ -2,7 +2,7 @@
 
 import type { AbortReason, TransactionId } from "../../../../protocols/index.ts";
 import type { Failed } from "./attempt.ts";
-import { describe, type Clash, type Lock, type LockTable, tableLock } from "../rows/locks.ts";
+import { describeLock, type Clash, type Lock, type LockTable, tableLock } from "../rows/locks.ts";
 import type { Schema } from "../statements/schema.ts";
 
 export interface Obstacle {
@@ -20,7 +20,7 @@ export function obstacleOf(clashes: readonly Clash[]): Obstacle | null {
   const more = resources > 1 ? ` (and ${resources - 1} more)` : "";
   return {
     holders,
-    detail: `${describe(first.lock.resource)}${more} is locked by the transaction ${holders.join(", ")}, which is not finished. Try again.`,
+    detail: `${describeLock(first.search ?? first.lock)}${more} is locked by the transaction ${holders.join(", ")}, which is not finished. Try again.`,
   };
 }
 

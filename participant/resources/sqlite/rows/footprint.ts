@@ -1,7 +1,8 @@
 /** The locks of a branch's changes: its rows, the unique values that come and go, the tables. */
 
 import { isSameImage } from "./images.ts";
-import { isSame, keysOf } from "./keys.ts";
+import { changesAny } from "./key-searches.ts";
+import { keysOf } from "./keys.ts";
 import { type Lock, rowLock, tableLock, valueLock } from "./locks.ts";
 import type { Point } from "../statements/point.ts";
 import type { TouchedRow } from "./foreign-keys.ts";
@@ -27,31 +28,24 @@ export interface Footprint {
 /**
  * @param changes rows as they are committed and as they would become
  * @param locks what was locked for other reasons; more is added
- * @param isOld of an earlier call, whose locks are taken
  */
-export function effectOf(
-  changes: readonly ChangedRow[],
-  locks: Lock[],
-  isOld: (at: number) => boolean = () => false,
-): Footprint {
+export function effectOf(changes: readonly ChangedRow[], locks: Lock[]): Footprint {
   const rows: RowChange[] = [];
   let signatures: ReadonlyMap<string, string> = NONE;
-  const effective: ChangedRow[] = [];
-  for (let at = 0; at < changes.length; at += 1) {
-    const change = changes[at];
-    if (change === undefined) break;
+  const effective: [ChangedRow, RowChange][] = [];
+  for (const change of changes) {
     const { table, key } = change;
     const before = change.before === null ? null : imageOf(table, change.before);
     const after = change.after === null ? null : imageOf(table, change.after);
     if (!isSameImage(before, after)) {
-      rows.push({ table: table.id, key, before, after });
+      const row = { table: table.id, key, before, after };
+      rows.push(row);
       if (signatures === NONE) signatures = signatureOf(table);
       else if (!signatures.has(table.id)) signatures = new Map([...signatures, [table.id, table.signature]]);
-      if (!isOld(at)) effective.push(change);
-    } else if (before === null) locks.push(tableLock(table.id, "read"));
-    else if (change.looked === undefined) locks.push(rowLock(table.id, rowKeyText(table, key), "share"));
+      effective.push([change, row]);
+    } else if (change.looked === undefined) locks.push(rowLock(table.id, rowKeyText(table, key), "share"));
   }
-  for (const change of effective) addLocks(locks, change);
+  for (const [change, row] of effective) addLocks(locks, change, row);
   return { rows, signatures, locks };
 }
 
@@ -65,9 +59,9 @@ function signatureOf(table: Table): ReadonlyMap<string, string> {
   return known;
 }
 
-function addLocks(locks: Lock[], { table, key, before, after, looked }: ChangedRow): void {
+function addLocks(locks: Lock[], { table, key, before, after, looked }: ChangedRow, row: RowChange): void {
   const mode = after === null ? "free" : "own";
-  locks.push(tableLock(table.id, "change"));
+  locks.push(tableLock(table.id, "change", [{ table, row }]));
   if (looked === undefined) locks.push(rowLock(table.id, rowKeyText(table, key), mode));
   else looked.mode = mode;
   for (const index of table.unique) addLocksOfIndex(locks, table, index, before, after);
@@ -80,16 +74,16 @@ function addLocksOfIndex(
   before: FullRow | null,
   after: FullRow | null,
 ): void {
-  // What a partial or expression index holds of a row is not computed here, so any change may be one of it.
-  if (index.whole) {
+  if (!changesAny({ before, after }, index.inputs)) return;
+  // The values of an expression are not computed here, so any change of its columns may be to any of them.
+  if (index.columns.some((at) => at < 0)) {
     locks.push(valueLock(table.id, index.name, null, "free"));
     return;
   }
-  if (before !== null && after !== null && index.columns.every((at) => isSame(before[at] ?? null, after[at] ?? null)))
-    return;
   const old = indexKey(index, before);
   const next = indexKey(index, after);
-  if (old === next) return;
+  // A row may enter or leave a partial index with the same values.
+  if (old === next && !index.whole) return;
   if (old !== null) locks.push(valueLock(table.id, index.name, old, "free"));
   if (next !== null) locks.push(valueLock(table.id, index.name, next, "own"));
 }

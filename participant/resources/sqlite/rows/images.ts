@@ -62,7 +62,7 @@ function isAlike(a: RowUpdate, b: RowUpdate): boolean {
 }
 
 function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonly RowChange[]): number {
-  const names = markedNames(schema, changes);
+  const names = rows.isBare ? null : markedNames(schema, changes);
   const before = names === null ? null : rows.sequences(schema);
   let written = 0;
   for (const change of moved) {
@@ -105,14 +105,14 @@ function updateOf(table: Table, { key, before, after }: RowChange): RowUpdate | 
 
 const fixedOf = new WeakMap<Table, { readonly fixed: ReadonlySet<number> | null }>();
 
-/** Positions in images; null: an index whose values are not ours to compute may hold any column. */
+/** Positions in images; null: a unique index depends on a generated column, and so on any other. */
 function fixedColumns(table: Table): ReadonlySet<number> | null {
   const known = fixedOf.get(table);
   if (known !== undefined) return known.fixed;
-  const isWhole = table.unique.some((index) => index.whole || index.columns.some((at) => table.columns[at]?.generated));
+  const isWhole = table.unique.some((index) => index.inputs.some((at) => table.columns[at]?.generated));
   const columns = [
     ...table.key,
-    ...table.unique.flatMap((index) => index.columns),
+    ...table.unique.flatMap((index) => index.inputs),
     table.rowidColumn ?? -1,
     ...(table.indexing?.unfollowed ?? []),
   ];

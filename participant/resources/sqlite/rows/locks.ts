@@ -3,6 +3,7 @@
 import { SequenceMap } from "../../../../runtime/packing/index.ts";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { RowLock } from "../../../tables/index.ts";
+import { mayOverlap, type Slice } from "./slices.ts";
 
 /**
  * `read` and `change` are for tables (a scan against a change of any row), `share` and `own` for rows and
@@ -16,17 +17,21 @@ export interface Lock {
   /** Made by `tableLock`, `rowLock`, `valueLock`. */
   readonly resource: string;
   readonly mode: Mode;
+  /** What a table lock covers; absent: the whole table. The redo has none, so a restart widens the lock. */
+  readonly slices?: Slice[] | undefined;
 }
 
 export interface Clash {
   readonly lock: Lock;
   readonly holders: readonly TransactionId[];
+  /** If a change has met a search: the lock of that search. */
+  readonly search?: Lock | undefined;
 }
 
 const WHOLE = "*";
 
-export function tableLock(table: string, mode: "read" | "change"): Lock {
-  return { resource: `table\0${table}`, mode };
+export function tableLock(table: string, mode: "read" | "change", slices?: Slice[]): Lock {
+  return { resource: `table\0${table}`, mode, slices };
 }
 
 export function rowLock(table: string, key: string, mode: "share" | "own" | "free"): Mutable<Lock> {
@@ -60,13 +65,9 @@ export function subjectOf({ resource }: Lock): LockSubject | null {
 
 /** The locks of a read that is followed by a write: nobody else can read so, or write, in between. */
 export function forUpdate(locks: readonly Lock[]): Lock[] {
-  return locks.flatMap(({ resource, mode }): Lock[] => {
-    if (mode === "share") return [{ resource, mode: "own" }];
-    if (mode !== "read") return [{ resource, mode }];
-    return [
-      { resource, mode },
-      { resource, mode: "change" },
-    ];
+  return locks.flatMap((lock): Lock[] => {
+    if (lock.mode === "share") return [{ ...lock, mode: "own" }];
+    return lock.mode === "read" ? [lock, { ...lock, mode: "change" }] : [lock];
   });
 }
 
@@ -80,8 +81,19 @@ const modeNames: Readonly<Record<Mode, string>> = {
 };
 
 /** For people: "exclusive: the row 5 of accounts". */
-export function lockText({ resource, mode }: Lock): string {
-  return `${modeNames[mode]}: ${describe(resource)}`;
+export function lockText(lock: Lock): string {
+  return `${modeNames[lock.mode]}: ${describeLock(lock)}`;
+}
+
+/** For people: "the part of orders that was searched by customer, day". It has no values, which may be another caller's. */
+export function describeLock({ resource, slices = [] }: Lock): string {
+  const searches = slices.filter((slice) => "conditions" in slice);
+  const [first] = searches;
+  if (first === undefined || first.conditions.length === 0) return describe(resource);
+  const names = searches.flatMap(({ table, conditions }) =>
+    conditions.map(({ column }) => table.columns[column]?.name ?? "rowid"),
+  );
+  return `the part of ${first.table.id} that was searched by ${[...new Set(names)].join(", ")}`;
 }
 
 /** For people: "the row 5 of accounts". */
@@ -135,6 +147,8 @@ const isAlone = (mode: Mode): boolean => mode === "own" || mode === "free";
 const rank: Readonly<Record<Mode, number>> = { read: 0, share: 0, change: 1, own: 1, free: 2 };
 
 const FEW = 8;
+/** A lock with more slices covers its whole table, which bounds the time of a comparison. */
+export const MOST_SLICES = 4_096;
 
 export class LockTable {
   /** Who else holds locks in the way of this one (updates.ts). */
@@ -167,7 +181,10 @@ export class LockTable {
     let found: Clash[] | null = null;
     for (const lock of wanted) {
       const holders = this.against(owner, lock);
-      if (holders.length > 0) (found ??= []).push({ lock, holders });
+      const [holder] = holders;
+      if (holder === undefined) continue;
+      const search = lock.mode === "change" ? this.opposing(holder, lock) : undefined;
+      (found ??= []).push({ lock, holders, search });
     }
     if (found === null || found.length === 1) return found ?? NONE;
     // A row is looked at before it is changed: in the order in which each resource was first wanted.
@@ -177,8 +194,19 @@ export class LockTable {
   }
 
   private against(owner: TransactionId, lock: Lock): readonly TransactionId[] {
-    const [here, elsewhere] = [this.againstHeld(owner, lock), this.elsewhere(lock)];
+    const holders = this.againstHeld(owner, lock);
+    const isWhole = lock.slices === undefined || holders.length === 0;
+    const here = isWhole
+      ? holders
+      : holders.filter((holder) => mayOverlap(lock.slices, this.opposing(holder, lock)?.slices));
+    const elsewhere = this.elsewhere(lock);
     return elsewhere.length === 0 ? here : [...here, ...elsewhere];
+  }
+
+  /** The holder's lock on the same table that excludes this one where they overlap. */
+  private opposing(holder: TransactionId, { resource, mode }: Lock): Lock | undefined {
+    const held = this.held.get(holder);
+    return held && knownIn(held, resource, mode === "read" ? "change" : "read");
   }
 
   private againstHeld(owner: TransactionId, { resource, mode }: Lock): readonly TransactionId[] {
@@ -251,7 +279,7 @@ export class LockTable {
 const NONE: readonly never[] = [];
 
 /** @returns false where that much was held before */
-function note(held: Held, { resource, mode }: Lock): boolean {
+function note(held: Held, { resource, mode, slices }: Lock): boolean {
   const { locks } = held;
   if (held.index === null && locks.length > FEW) {
     held.index = new Map();
@@ -260,12 +288,19 @@ function note(held: Held, { resource, mode }: Lock): boolean {
   const known = knownIn(held, resource, mode);
   if (known === undefined) {
     if (held.index !== null) indexed(held.index, resource, locks.length);
-    locks.push({ resource, mode });
+    locks.push({ resource, mode, slices: slices?.slice() });
     return true;
   }
+  known.slices = joined(known.slices, slices);
   if (rank[mode] <= rank[known.mode]) return false;
   known.mode = mode;
   return true;
+}
+
+/** @param held grows, unless it becomes one search for the whole table */
+function joined(held: Slice[] | undefined, more: readonly Slice[] | undefined): Slice[] | undefined {
+  if (held === undefined || more === undefined) return undefined;
+  return held.push(...more) > MOST_SLICES ? more.map(({ table }) => ({ table, conditions: [] })) : held;
 }
 
 function knownIn({ locks, index }: Held, resource: string, mode: Mode): Mutable<Lock> | undefined {

@@ -55,8 +55,11 @@ export const noChanges: Changes = { signatures: new Map(), rows: [], marks: new 
 const PLAIN_VERSION = 7;
 const VERSION = 8;
 
-/** The flags of a redo. ofUpdate: no locks are listed; it has those of its only row, and of its idempotency key. */
-const flags = { votedAtOnce: 1, ofUpdate: 2, ignoresForeignKeys: 4 } as const;
+/**
+ * The flags of a redo. ofUpdate: no locks are listed; it has those of its only row, and of its idempotency key. widened: a
+ * table lock is listed without its slices, so that it may clash with another prepared branch's.
+ */
+const flags = { votedAtOnce: 1, ofUpdate: 2, ignoresForeignKeys: 4, widened: 8 } as const;
 
 /** How a row is packed: of an update, the columns that differ. */
 const shape = { none: 0, insert: 1, delete: 2, whole: 3, update: 4 } as const;
@@ -145,7 +148,7 @@ export function packRedo(
   own: readonly TableChange[] = [],
   rank = 0,
 ): Buffer {
-  writeHead(vote, 0);
+  writeHead(vote, locks.some(({ mode, slices }) => mode === "read" && slices !== undefined) ? flags.widened : 0);
   const tables = changes.signatures.size > 1 ? [...changes.signatures.keys()] : null;
   out.varint(changes.signatures.size);
   changes.signatures.forEach(writeSignature);
@@ -182,8 +185,8 @@ function writeMark(mark: bigint, table: string): void {
 }
 
 /** @param table the id of a table whose rows have a rowid */
-export function locksOfUpdate(table: string, [rowid = null]: RowKey): readonly Lock[] {
-  return [rowLock(table, keyOf(rowid, "BINARY"), "own"), tableLock(table, "change")];
+export function locksOfUpdate(table: string, [rowid = null]: RowKey, slices?: Lock["slices"]): readonly Lock[] {
+  return [rowLock(table, keyOf(rowid, "BINARY"), "own"), tableLock(table, "change", slices)];
 }
 
 /** The redo of a branch that updates one row by its rowid. */

@@ -89,6 +89,7 @@ export class Rows {
   private readonly statements = new Map<string, Statement>();
   private readonly tables = new Map<Table, TableStatements>();
 
+  readonly isBare: boolean;
   private readonly prefix: string;
   /** How many rows `delete`, `insert`, `update` and `setSequence` have changed themselves, without triggers. */
   directChanges = 0;
@@ -96,6 +97,7 @@ export class Rows {
   /** @param db where it lasts only as long as the schema version @param isBare rows are written to the bare tables */
   constructor(db: Database.Database, isBare = false) {
     this.db = db;
+    this.isBare = isBare;
     this.prefix = isBare ? BARE_PREFIX : "";
   }
 
@@ -220,7 +222,7 @@ export class Rows {
     if (known !== undefined) return known;
     const from = `main.${quoteName(this.prefix + table.name)}`;
     // The clause overrides a table's ON CONFLICT, but would override those within index triggers too.
-    const insert = this.prefix === "" && table.indexing !== null ? "INSERT" : "INSERT OR ABORT";
+    const insert = !this.isBare && table.indexing !== null ? "INSERT" : "INSERT OR ABORT";
     const where = `WHERE ${equals(keyNames(table))}`;
     const columns = table.columns.map((column) => quoteName(column.name)).join(", ");
     const names = table.stored.map((at) => table.columns[at]?.name ?? "");
@@ -257,6 +259,12 @@ export class Rows {
     if (!hasSequences) return new Map();
     const marks = this.prepare("SELECT name, seq FROM main.sqlite_sequence").all();
     return new Map(marks.map(([name, seq]) => [String(name), typeof seq === "bigint" ? seq : 0n]));
+  }
+
+  /** @returns null: the table has no mark yet */
+  sequence(name: string): bigint | null {
+    const [mark] = this.prepare("SELECT seq FROM main.sqlite_sequence WHERE name = ?").get(name) ?? [];
+    return mark === undefined ? null : typeof mark === "bigint" ? mark : 0n;
   }
 
   /** @param mark null: no row, as before the table's first insert @returns how many rows that changed */

@@ -13,10 +13,12 @@ import { rowidKey } from "./keys.ts";
 import type { HeldKey } from "./held.ts";
 import type { Lock } from "./locks.ts";
 import type { KeyMark } from "./redo.ts";
-import type { RowKey, RowUpdate } from "./rows.ts";
+import type { Image, RowKey, RowUpdate } from "./rows.ts";
+import { mayOverlap } from "./slices.ts";
 
 export interface UpdateBranch extends RowUpdate {
   readonly transaction: TransactionId;
+  readonly before: Image;
   readonly began: number;
   readonly redo: Buffer;
   /** The idempotency key that it uses up; null: it has none. */
@@ -77,13 +79,16 @@ export class UpdateBranches {
   }
 
   /** Those in the way of a lock that another branch wants: each holds its row alone, and changes its table. */
-  holdersOf({ resource, mode }: Lock): readonly TransactionId[] {
+  holdersOf({ resource, mode, slices }: Lock): readonly TransactionId[] {
     if (this.byTransaction.size === 0 || mode === "change") return NONE;
     const [kind, table = "", key = "", ...rest] = resource.split("\0");
     if (kind === "own" && table === "keys") return this.usersOf(key, rest.join("\0"));
     const rows = this.byRow.get(table);
     if (rows === undefined || (kind !== "table" && kind !== "row")) return NONE;
-    if (kind === "table") return Array.from(rows.values(), ({ transaction }) => transaction);
+    if (kind === "table")
+      return [...rows.values()]
+        .filter((row) => mayOverlap(slices, [{ table: row.table, row }]))
+        .map(({ transaction }) => transaction);
     const holder = key.startsWith("i") ? rows.get(rowidKey(BigInt(key.slice(1)))) : undefined;
     return holder === undefined ? NONE : [holder.transaction];
   }

@@ -6,7 +6,7 @@
 import { isSymbol, isWord, nameOf, type Token } from "../../../sql/tokens.ts";
 import { isComma, nest, type Nested, splitAt } from "./nesting.ts";
 
-export interface Source {
+export interface RowSource {
   /** The table or view, in lower case; null: a subquery or a table-valued function. */
   readonly name: string | null;
   /** The name that qualifies its columns. */
@@ -16,25 +16,25 @@ export interface Source {
   readonly isLeftJoined: boolean;
 }
 
-export interface Block {
-  readonly sources: readonly Source[];
+export interface QueryBlock {
+  readonly sources: readonly RowSource[];
   readonly where: readonly Nested[];
   /** The SELECT for each of whose rows this subquery runs; null: there is none, or its rows are not known here. */
-  readonly outer: Block | null;
+  readonly outer: QueryBlock | null;
 }
 
 const AFTER_WHERE = ["GROUP", "HAVING", "ORDER", "LIMIT", "RETURNING"];
 const UNKNOWN_JOINS = ["RIGHT", "FULL", "NATURAL", "USING"];
 
 /** @returns null: the statement may read tables in a way that these blocks would not show */
-export function blocksOf(tokens: readonly Token[]): readonly Block[] | null {
+export function blocksOf(tokens: readonly Token[]): readonly QueryBlock[] | null {
   const isUnknown = (token: Token, at: number): boolean =>
     isWord(token, "WITH", "WINDOW") || (isWord(token, "IN") && !isSymbol(tokens[at + 1], "("));
-  const blocks: Block[] = [];
+  const blocks: QueryBlock[] = [];
   return !tokens.some(isUnknown) && readLevel(nest(tokens), null, blocks) ? blocks : null;
 }
 
-function readLevel(level: readonly Nested[], outer: Block | null, blocks: Block[]): boolean {
+function readLevel(level: readonly Nested[], outer: QueryBlock | null, blocks: QueryBlock[]): boolean {
   const isSeparator = (token: Token): boolean => isSymbol(token, ";") || isWord(token, "UNION", "INTERSECT", "EXCEPT");
   return splitAt(level, isSeparator).every((stretch) => {
     const start = isWord(stretch[0], "UPDATE", "DELETE") ? 0 : stretch.findIndex((token) => isWord(token, "SELECT"));
@@ -43,11 +43,11 @@ function readLevel(level: readonly Nested[], outer: Block | null, blocks: Block[
   });
 }
 
-function readGroups(level: readonly Nested[], outer: Block | null, blocks: Block[]): boolean {
+function readGroups(level: readonly Nested[], outer: QueryBlock | null, blocks: QueryBlock[]): boolean {
   return level.every(({ inner }) => inner === undefined || readLevel(inner, outer, blocks));
 }
 
-function readBlock(level: readonly Nested[], outer: Block | null, blocks: Block[]): boolean {
+function readBlock(level: readonly Nested[], outer: QueryBlock | null, blocks: QueryBlock[]): boolean {
   const next = (start: number, ...words: string[]): number => {
     const found = level.findIndex(
       (token, at) => at >= start && isWord(token, ...words) && !isWord(level[at - 1], "DISTINCT"),
@@ -76,7 +76,7 @@ export function isQuery(group: Nested | undefined): boolean {
   return isWord(group?.inner?.[0], "SELECT", "VALUES");
 }
 
-function sourcesOf(joined: readonly Nested[]): (Source | null)[] {
+function sourcesOf(joined: readonly Nested[]): (RowSource | null)[] {
   if (joined.length === 0) return [];
   if (joined.some((token) => isWord(token, ...UNKNOWN_JOINS))) return [null];
   return splitAt(joined, isComma).flatMap((chain) => {
@@ -92,7 +92,7 @@ function sourcesOf(joined: readonly Nested[]): (Source | null)[] {
   });
 }
 
-function sourceOf(piece: readonly Nested[], isLeftJoined: boolean): Source | null {
+function sourceOf(piece: readonly Nested[], isLeftJoined: boolean): RowSource | null {
   const [head = [], on = [], upsert] = splitAt(piece, (token) => isWord(token, "ON"));
   const [first, ...rest] = nameOf(head[0]) === "main" && isSymbol(head[1], ".") ? head.slice(2) : head;
   const name = nameOf(first);

@@ -3,6 +3,7 @@
  * completely is left out, which only widens a lock.
  */
 
+import SqliteDatabase from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { columnNameOf, isSymbol, isWord, nameOf, type Token } from "../../../sql/tokens.ts";
 import { isQuery } from "./blocks.ts";
@@ -18,9 +19,11 @@ export type Operand = { readonly parameter: number } | { readonly value: SqlValu
 export interface ColumnName {
   readonly qualifier: string | null;
   readonly name: string;
+  /** The name as written. */
+  readonly text: string;
 }
 
-export interface Comparison {
+export interface ColumnComparison {
   readonly column: ColumnName;
   readonly sign: Sign;
   /** The comparison holds for one of these, or with that other column. */
@@ -30,7 +33,7 @@ export interface Comparison {
 const MIRRORED = { "=": "=", "==": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<=" } as const;
 
 /** @param statement all tokens of the statement, which number its parameters */
-export function comparisonsIn(predicate: readonly Nested[], statement: readonly Token[]): Comparison[] {
+export function comparisonsIn(predicate: readonly Nested[], statement: readonly Token[]): ColumnComparison[] {
   return termsOf(predicate).flatMap((term) => {
     const [first] = term;
     if (term.length > 1 || first?.inner === undefined) return comparisonsOf(term, statement);
@@ -53,13 +56,13 @@ function termsOf(predicate: readonly Nested[]): Nested[][] {
   return firstCase === -1 ? terms : terms.slice(0, firstCase);
 }
 
-function comparisonsOf(term: readonly Nested[], statement: readonly Token[]): Comparison[] {
+function comparisonsOf(term: readonly Nested[], statement: readonly Token[]): ColumnComparison[] {
   const at = term.findIndex((token) => isWord(token, "IN", "BETWEEN") || Object.hasOwn(MIRRORED, token.text));
   const operator = term[at];
   if (operator === undefined) return [];
   const left = term.slice(0, at);
   const right = term.slice(at + 1);
-  const compare = (side: readonly Nested[], sign: Sign, others: readonly (readonly Nested[])[]): Comparison[] => {
+  const compare = (side: readonly Nested[], sign: Sign, others: readonly (readonly Nested[])[]): ColumnComparison[] => {
     const column = columnOf(side);
     const operands = others.map((other) => operandOf(statement, other));
     return column !== null && operands.every((operand) => operand !== null) ? [{ column, sign, to: operands }] : [];
@@ -87,7 +90,9 @@ function comparisonsOf(term: readonly Nested[], statement: readonly Token[]): Co
 function columnOf(tokens: readonly Token[]): ColumnName | null {
   const name = nameOf(tokens.at(-1));
   const isPath = tokens.every((token, at) => (at % 2 === 0 ? columnNameOf(token) !== null : isSymbol(token, ".")));
-  return name === null || !isPath ? null : { qualifier: nameOf(tokens.at(-3)), name };
+  return name === null || !isPath
+    ? null
+    : { qualifier: nameOf(tokens.at(-3)), name, text: tokens.at(-1)?.text ?? name };
 }
 
 /** @param operand tokens of the statement @returns null where they are more than a value */
@@ -108,7 +113,15 @@ export function operandOf(statement: readonly Token[], operand: readonly Token[]
 function numberOf(text: string): bigint | number | undefined {
   if (/^\d{1,18}$/.test(text)) return BigInt(text);
   // Hexadecimal, separators and what overflows are left to SQLite.
-  return /^[\d.]+(?:[eE][+-]?\d+)?$/.test(text) && /[.eE]/.test(text) ? Number(text) : undefined;
+  return /^[\d.]+(?:[eE][+-]?\d+)?$/.test(text) && /[.eE]/.test(text) ? realOf(text) : undefined;
+}
+
+let toReal: SqliteDatabase.Statement<[string], number> | undefined;
+
+/** SQLite may round digits to another real than JavaScript does. */
+function realOf(digits: string): number | undefined {
+  toReal ??= new SqliteDatabase(":memory:").prepare<[string], number>("SELECT CAST(? AS REAL)").pluck();
+  return toReal.get(digits);
 }
 
 export function valueOf(operand: Operand, bound: Bound): SqlValue {

@@ -5,38 +5,33 @@
  * that REPLACE or IGNORE meet, the children of a parent, whatever triggers do.
  */
 
-import { beyondOneTable, columnsOfInsert } from "./plan.ts";
+import { beyondOneTable } from "./plan.ts";
 import type { Pattern } from "./point.ts";
 import type { Analysis } from "./reads.ts";
 import { has, type Schema, type Table } from "./schema.ts";
 import type { Statement } from "./statement.ts";
 import { isWord } from "../../../sql/tokens.ts";
 
-/** `unless-null`: not where one of the values is NULL, for SQLite would choose a rowid then. */
-export type Sharing = "always" | "unless-null" | "never";
-
-export function sharingOf(statement: Statement, analysis: Analysis, schema: Schema, pattern: Pattern | null): Sharing {
+export function isShareable(
+  statement: Statement,
+  analysis: Analysis,
+  schema: Schema,
+  pattern: Pattern | null,
+): boolean {
   const { tokens, verb } = statement;
   const table = schema.tables.get((verb === "select" ? pattern?.table.id : statement.target) ?? "");
-  if (table === undefined || table.refusal !== null || beyondOneTable(statement, analysis, table)) return "never";
-  if (verb === "select") return analysis.isReadonly ? "always" : "never";
-  if (isWord(tokens[1], "OR") || !isWord(tokens[0], "INSERT", "UPDATE", "DELETE")) return "never";
-  if (table.triggers.length > 0 || has(table.tokens, "ON", "CONFLICT")) return "never";
-  if (tokens.some((token) => isWord(token, "SELECT"))) return "never";
-  if (verb === "insert") return sharingOfInsert(statement, table);
-  return pattern !== null && table.referencedBy.length === 0 ? "always" : "never";
+  if (table === undefined || table.refusal !== null || beyondOneTable(statement, analysis, table)) return false;
+  if (verb === "select") return analysis.isReadonly;
+  if (isWord(tokens[1], "OR") || !isWord(tokens[0], "INSERT", "UPDATE", "DELETE")) return false;
+  if (table.triggers.length > 0 || has(table.tokens, "ON", "CONFLICT")) return false;
+  if (tokens.some((token) => isWord(token, "SELECT"))) return false;
+  if (verb === "insert") return isShareableInsert(statement, table);
+  return pattern !== null && table.referencedBy.length === 0;
 }
 
-function sharingOfInsert(statement: Statement, table: Table): Sharing {
+function isShareableInsert(statement: Statement, table: Table): boolean {
   // A DEFAULT may call what only its own branch should see.
-  if (statement.tuples === null || table.columns.some((column) => column.default?.includes("(") === true))
-    return "never";
-  if (!statement.mayIgnore) return "always";
-  // It may change the key of a parent, whose children would be looked for.
-  if (table.referencedBy.length > 0) return "never";
-  if (table.rowid === null) return "always";
-  // With a conflict clause, alone, it would not go past rowids that others took: so not here either.
-  const named = columnsOfInsert(statement, table);
-  const isGiven = table.rowidColumn !== null && named !== null && named.includes(table.rowidColumn);
-  return isGiven && !statement.tokens.some((token) => isWord(token, "NULL")) ? "unless-null" : "never";
+  if (statement.tuples === null || table.columns.some((column) => column.default?.includes("(") === true)) return false;
+  // An upsert may change the key of a parent, whose children would be looked for.
+  return !statement.mayIgnore || table.referencedBy.length === 0;
 }

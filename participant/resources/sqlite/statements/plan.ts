@@ -208,9 +208,7 @@ function insertOf({ statement, table, end, at, returning, depths }: Clauses): Pl
   const insert = { kind: "insert", table, values: operands, returning } as const;
   const id = operands[table.rowidColumn ?? -1];
   if (table.rowid !== null && (id === undefined || ("value" in id && id.value === null))) {
-    // Where others' rows could be met in another way, their rowids are not simply passed over (pass-over.ts).
-    const isPlain = table.unique.length === 0 && table.foreignKeys.length === 0 && table.referencedBy.length === 0;
-    if (!isPlain || conflict !== -1 || has(table.tokens, "ON", "CONFLICT")) return null;
+    if (conflict !== -1 || has(table.tokens, "ON", "CONFLICT")) return null;
     const sql = `SELECT max(${quoteName(table.rowid)}) FROM main.${quoteName(table.name)}`;
     return { ...insert, sql, sources: [], sets: null, isAutomatic: true };
   }
@@ -233,7 +231,7 @@ function insertOf({ statement, table, end, at, returning, depths }: Clauses): Pl
 }
 
 /** Positions of the columns that an INSERT … VALUES gives values for; null: not plainly said. */
-export function columnsOfInsert({ tokens }: Statement, table: Table): readonly number[] | null {
+function columnsOfInsert({ tokens }: Statement, table: Table): readonly number[] | null {
   const depths = depthsOf(tokens);
   const values = tokens.findIndex((token, at) => depths[at] === 0 && isWord(token, "VALUES"));
   return values === -1 ? null : namesOf(table, tokens, targetAt(tokens, 0) + 1, values);

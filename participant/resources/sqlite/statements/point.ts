@@ -1,9 +1,10 @@
-/** Statements that look at one row by its whole key: the row is locked, not the table. */
+/** Statements that look at one row by its whole key, which can be planned or grouped. */
 
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { isWord } from "../../../sql/tokens.ts";
 import { blocksOf } from "./blocks.ts";
 import { comparisonsIn, type Operand, valueOf } from "./comparisons.ts";
+import { asCompared } from "./conditions.ts";
 import type { Bound } from "./parameters.ts";
 import { type Affinity, type Schema, type Table } from "./schema.ts";
 import type { Statement } from "./statement.ts";
@@ -32,7 +33,7 @@ export interface Pattern {
 /** What `column = value` conjuncts say: column (as named) to its operand. */
 type Equalities = ReadonlyMap<string, Operand>;
 
-/** @returns null where the statement is not plainly of this sort: then its tables are locked */
+/** @returns null where the statement is not plainly of this sort */
 export function patternOf({ tokens, verb }: Statement, schema: Schema): Pattern | null {
   const [block, otherBlock] = (verb === "insert" ? null : blocksOf(tokens)) ?? [];
   const [source, otherSource] = block?.sources ?? [];
@@ -53,10 +54,8 @@ export function pointOf({ table, candidates }: Pattern, bound: Bound): Point | n
   for (const { index, parts } of candidates) {
     const values: SqlValue[] = [];
     for (const { operand, affinity } of parts) {
-      const given = valueOf(operand, bound);
-      // better-sqlite3 binds every number as REAL.
-      const value = index === null && typeof given === "number" && Number.isSafeInteger(given) ? BigInt(given) : given;
-      if (index === null ? typeof value !== "bigint" : !comparesAsIs(value, affinity)) break;
+      const value = asCompared(valueOf(operand, bound), affinity);
+      if (index === null ? typeof value !== "bigint" : value === null) break;
       values.push(value);
     }
     if (values.length === parts.length) return { table, index, values };

@@ -5,6 +5,9 @@ import type { Bound } from "./parameters.ts";
 import { type Pattern, patternOf } from "./point.ts";
 import { has, type Schema } from "./schema.ts";
 import { parseStatement, type Statement } from "./statement.ts";
+import { withRowids } from "./numbering.ts";
+import { planSearches, planTrigger, type SearchPlan } from "./searches.ts";
+import type { Trigger } from "./triggers.ts";
 import { type Program, programsOf } from "./programs.ts";
 import { checkPragmas, type Recursion, recursionOf, type SqliteSettings } from "./settings.ts";
 import { pragmasIn } from "../../../../runtime/values/index.ts";
@@ -14,15 +17,24 @@ import { refused } from "../../../sql/refusal.ts";
 export interface Analysis {
   /** Tables that the statement reads through cursors of their own. */
   readonly scanned: ReadonlySet<string>;
-  /** Tables that triggers read: always the whole table. */
+  /** Tables that triggers read. */
   readonly readInside: ReadonlySet<string>;
   /** Tables that the statement itself writes and searches with the same cursor: a row where the key says which. */
   readonly searched: ReadonlySet<string>;
   /** Tables that may be written, by cascades and triggers too. */
   readonly written: ReadonlySet<string>;
   readonly isReadonly: boolean;
-  /** Whether AUTOINCREMENT marks may be read or moved, by triggers too. */
-  readonly movesMarks: boolean;
+  /** The AUTOINCREMENT tables whose marks may be read or moved, by name as written. */
+  readonly marked: readonly string[];
+  /** Whether it or a trigger names `sqlite_sequence`. Then all AUTOINCREMENT tables are `marked`. */
+  readonly namesMarks: boolean;
+  /** Its own searches, and the whole tables of what is not understood. A trigger reports the rest when it fires. */
+  readonly searches: readonly SearchPlan[];
+  /** Whether an INSERT may leave a row out, or update another one instead, also within a trigger. */
+  readonly mayIgnore: boolean;
+  /** Its text with the first automatic rowid named (numbering.ts). */
+  readonly numbered: string;
+  readonly columns: ResultColumns;
   /** All tables on which the outcome may depend, also through foreign keys. */
   readonly reached: ReadonlySet<string>;
   /** How the user's triggers fire each other; null: the statement fires none. */
@@ -32,6 +44,8 @@ export interface Analysis {
   /** The SQL functions that it may call, also through views, defaults and triggers. */
   readonly functions: ReadonlySet<string>;
 }
+
+export type ResultColumns = readonly { readonly name: string; readonly type: string | null }[];
 
 export interface AnalystOptions extends SqliteSettings {
   /** Gets the tables of each new statement before that statement runs. */
@@ -71,12 +85,6 @@ export class Analyst {
     }
     this.parsed.set(sql, statement);
     return statement;
-  }
-
-  /** The names of the columns that a statement returns. */
-  columnsOf(sql: string): string[] {
-    const prepared = this.plain.prepare(sql);
-    return prepared.reader ? prepared.columns().map(({ name }) => name) : [];
   }
 
   /** The row that a statement of `parse` names by key; null where the text names none. */
@@ -120,13 +128,11 @@ export class Analyst {
         program.trigger !== null &&
         (plain.includes(program) || !plain.some(({ trigger }) => trigger === program.trigger)),
     );
-    const readInside = inside.flatMap(({ scanned, searched }) => [...scanned, ...searched]);
+    const readInside = inside.flatMap(readBy);
     const texts = [statement, ...fired, ...[...written].flatMap((id) => schema.tables.get(id) ?? [])].map(
       ({ tokens }) => tokens,
     );
-    // Whether a trigger's insert was ignored tells what was there.
     const mayIgnore = texts.some(ignores);
-    if (mayIgnore) readInside.push(...inside.flatMap((program) => [...program.written]));
     const mayReplace = statement.verb !== "select" && texts.some(replaces);
     // SQLite also compiles a search for the children of a new parent, which could only be the branch's own.
     const onlyInserts = statement.verb === "insert" && fired.length === 0 && !mayIgnore && !mayReplace;
@@ -134,18 +140,53 @@ export class Analyst {
     const opened = (onlyInserts ? plain : programs).flatMap(({ scanned }) => [...scanned]);
     const own = (tables: Iterable<string> = []): Set<string> =>
       new Set([...tables].filter((id) => schema.tables.has(id)));
+    const functions = new Set(programs.flatMap((program) => [...program.functions]));
+    const namesMarks = reachedNames(texts.flat(), schema).has("sqlite_sequence");
+    const numberedTables = [...(namesMarks ? schema.tables.keys() : written)].flatMap(
+      (id) => schema.tables.get(id) ?? [],
+    );
+    // Capture reports the keys that each INSERT tries. SQLite computes a rowid a second time, after that report.
+    const untold = mayIgnore && functions.has("random") ? written : ignoredUpdates(statement, fired, texts, written);
+    const searches = this.searchesOf(statement, plain[0], inside, untold);
+    const prepared = this.plain.prepare(sql);
     return {
       scanned: own(plain[0]?.scanned),
       readInside: own(readInside),
       searched: own(plain[0]?.searched),
       written: own(written),
       isReadonly: statement.verb === "select",
-      movesMarks: [...written, ...opened].includes("sqlite_sequence"),
-      reached: own([...written, ...opened, ...(onlyInserts ? parents : [])]),
+      marked: numberedTables.filter(({ autoincrement }) => autoincrement).map(({ name }) => name),
+      namesMarks,
+      searches,
+      mayIgnore,
+      numbered: withRowids(sql, statement.tokens, schema),
+      columns: prepared.reader ? prepared.columns().map(({ name, type }) => ({ name, type })) : [],
+      reached: own([...searches.map(({ table }) => table.id), ...written, ...opened, ...(onlyInserts ? parents : [])]),
       recursion: fired.length === 0 ? null : recursionOf(options, pragmas),
       mayReplace,
-      functions: new Set(programs.flatMap(({ functions }) => [...functions])),
+      functions,
     };
+  }
+
+  /** @param untold tables that are read in a way that no program shows */
+  private searchesOf(
+    statement: Statement,
+    main: Program | undefined,
+    inside: readonly Program[],
+    untold: Iterable<string>,
+  ): SearchPlan[] {
+    const { schema } = this;
+    const planned = planSearches(statement.tokens, schema)?.plans;
+    const isPlanned = (id: string): boolean =>
+      planned !== undefined &&
+      (planned.some(({ table }) => table.id === id) || (statement.verb === "insert" && id === statement.target));
+    const unplanned = inside.filter((program) => {
+      const trigger = schema.triggers.get(program.trigger ?? "");
+      return trigger === undefined || planTrigger(trigger, schema) === null;
+    });
+    const whole = new Set([...readBy(main).filter((id) => !isPlanned(id)), ...unplanned.flatMap(readBy), ...untold]);
+    const tables = [...whole].flatMap((id) => schema.tables.get(id) ?? []);
+    return [...(planned ?? []), ...tables.map((table) => ({ table, terms: [], joins: [] }))];
   }
 
   /** @param triggers the tokens of all triggers that the statement may fire */
@@ -184,6 +225,21 @@ export class Analyst {
       if (reason) throw refused(reason);
     }
   }
+}
+
+function readBy(program: Program | undefined): string[] {
+  return program === undefined ? [] : [...program.scanned, ...program.searched];
+}
+
+/** The tables in which an UPDATE may leave a row alone, because some other row is in its way. */
+function ignoredUpdates(
+  statement: Statement,
+  fired: readonly Trigger[],
+  texts: readonly (readonly Token[])[],
+  written: Iterable<string>,
+): Iterable<string> {
+  const updates = statement.verb === "update" || fired.some(({ body }) => has(body, "UPDATE"));
+  return updates && texts.some((tokens) => has(tokens, "IGNORE")) ? written : [];
 }
 
 function ignores(tokens: readonly Token[]): boolean {

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import type Database from "better-sqlite3";
 import { isUncomputable } from "./failure.ts";
 import { listAt } from "../../../../runtime/sql/index.ts";
-import { type Token, isSymbol, isWord, quoteName, sqlOf, tokensOf } from "../../../sql/tokens.ts";
+import { type Token, isSymbol, isWord, namesIn, quoteName, sqlOf, tokensOf } from "../../../sql/tokens.ts";
 import { parseTrigger, type Trigger } from "./triggers.ts";
 import { type Indexing, indexingOf, mayStoreIn, parseVirtualTable, type VirtualTable } from "./virtual-tables.ts";
 
@@ -29,8 +29,10 @@ export interface UniqueIndex {
   /** Positions among the table's columns. */
   readonly columns: readonly number[];
   readonly collations: readonly Collation[];
-  /** Partial or on an expression: its values are not ours to compute, so it is locked as a whole. */
+  /** Partial or on an expression: only SQLite can tell which values it has, so no row is looked up by it. */
   readonly whole: boolean;
+  /** The columns on which a row's entry depends. */
+  readonly inputs: readonly number[];
   /** The indexed columns or expressions, as SQL. */
   readonly terms: readonly string[];
   /** Which rows it has, as SQL. */
@@ -71,6 +73,8 @@ export interface Table {
   /** Whether a write evaluates expressions of the schema, which may fail: CHECK, generated columns, indexes on expressions and partial ones. */
   readonly evaluates: boolean;
   readonly unique: readonly UniqueIndex[];
+  /** The columns with which an index begins. */
+  readonly leading: readonly number[];
   readonly foreignKeys: readonly ForeignKey[];
   /** Foreign keys of other tables, or its own, that refer to this one. */
   readonly referencedBy: readonly ForeignKey[];
@@ -267,8 +271,9 @@ function readTable(
   const names = new Set(columns.map((column) => column.name.toLowerCase()));
   const free = ["rowid", "_rowid_", "oid"].find((word) => !names.has(word));
   const rowid = withoutRowid ? null : rowidColumn === null ? (free ?? null) : (columns[rowidColumn]?.name ?? null);
-  const read = indexes.map((index) => ({ origin: index.origin, ...readIndex(db, index, own) }));
+  const read = indexes.map((index) => ({ origin: index.origin, ...readIndex(db, index, own, columns) }));
   const key = withoutRowid ? read.find((index) => index.origin === "pk") : undefined;
+  const everyIndex = listed.map((index) => readIndex(db, index, own, columns).index);
   const foreign = readForeignKeys(db, id, name, columns);
   const refusal = whyRefused(name, rowid, withoutRowid, read, tokens, triggers);
   const indexing = indexingOf(columns, triggers, virtual);
@@ -288,7 +293,8 @@ function readTable(
     evaluates:
       tokens.some((token) => isWord(token, "CHECK")) ||
       columns.some((column) => column.generated) ||
-      listed.some((index) => readIndex(db, index, own).index.whole),
+      everyIndex.some(({ whole }) => whole),
+    leading: everyIndex.flatMap((index) => index.columns.slice(0, 1)),
     unique: read.map(({ index }) => index),
     foreignKeys: foreign,
     referencedBy: [],
@@ -396,11 +402,15 @@ function readIndex(
   db: Database.Database,
   row: IndexRow,
   entries: readonly Entry[],
+  columns: readonly Column[],
 ): { index: UniqueIndex; custom: string | null } {
   const read = all<IndexColumnRow>(db, `PRAGMA main.index_xinfo(${quoteName(row.name)})`);
   const parts = read.filter((part) => part.key === 1);
   const tokens = tokensOf(entries.find(({ type, name }) => type === "index" && name === row.name)?.sql ?? "");
   const { items, end } = listAt(tokens, tokens.findIndex((token) => isSymbol(token, "(")) + 1);
+  const named = namesIn([...items.flat(), ...tokens.slice(end)]);
+  const isInput = ({ name }: Column, at: number): boolean =>
+    named.has(name.toLowerCase()) || parts.some(({ cid }) => cid === at);
   const expressions = items.map((item) => sqlOf(isWord(item.at(-1), "ASC", "DESC") ? item.slice(0, -1) : item));
   return {
     custom: parts.find((part) => collationNamed(part.coll) === null)?.coll ?? null,
@@ -409,6 +419,7 @@ function readIndex(
       columns: parts.map((part) => part.cid),
       collations: parts.map((part) => part.coll.toUpperCase() as Collation),
       whole: row.partial === 1 || parts.some((part) => part.cid < 0),
+      inputs: columns.flatMap((column, at) => (isInput(column, at) ? [at] : [])),
       terms: parts.map(({ name }, at) => (name === null ? `(${expressions[at]})` : quoteName(name))),
       condition: row.partial === 1 ? `(${sqlOf(tokens.slice(end + 2))})` : "1",
     },
@@ -440,6 +451,7 @@ function withParents(bare: ReadonlyMap<string, Table>): Map<string, Table> {
               {
                 name: "rowid",
                 columns: [table.rowidColumn],
+                inputs: [table.rowidColumn],
                 collations: ["BINARY"],
                 whole: false,
                 terms: [quoteName(table.rowid ?? "")],

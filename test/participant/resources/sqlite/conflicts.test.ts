@@ -39,7 +39,7 @@ const table: readonly (readonly [rule: string, first: Sql, second: Sql, vote: st
     "UPDATE a SET n = 2 WHERE id = 1 AND n = 9",
     "CONFLICT",
   ],
-  ["a scan", "UPDATE a SET n = 1 WHERE id = 1", "UPDATE a SET n = 2 WHERE n = 7", "CONFLICT"],
+  ["a scan", "UPDATE a SET n = 1 WHERE id = 1", "UPDATE a SET n = 2 WHERE n + 0 = 7", "CONFLICT"],
   [
     "a scan prepared, an insert after it (phantom)",
     ["UPDATE a SET n = 2 WHERE v = 'one' OR n = 7", [], 1],
@@ -127,7 +127,7 @@ const table: readonly (readonly [rule: string, first: Sql, second: Sql, vote: st
   [
     "an automatic rowid that a subquery decides",
     "INSERT INTO a(v) VALUES ('nine')",
-    "INSERT INTO a(v) SELECT 'ten'",
+    "INSERT INTO a(v) SELECT 'ten' FROM p WHERE id = 1",
     "CONFLICT",
   ],
   ["an AUTOINCREMENT id", "INSERT INTO auto(n) VALUES (1)", "INSERT INTO auto(n) VALUES (2)", "yes"],
@@ -142,7 +142,13 @@ const table: readonly (readonly [rule: string, first: Sql, second: Sql, vote: st
   ["1 and 1.0", ["INSERT INTO a(id, v) VALUES (9, ?)", [1n]], ["INSERT INTO a(id, v) VALUES (10, ?)", [1]], "CONFLICT"],
   ["1 and '1'", ["INSERT INTO a(id, v) VALUES (9, ?)", [1n]], ["INSERT INTO a(id, v) VALUES (10, ?)", ["1"]], "yes"],
   ["two NULLs", "INSERT INTO a(id) VALUES (9)", "INSERT INTO a(id) VALUES (10)", "yes"],
-  ["a partial index, as a whole", "INSERT INTO part VALUES (8, 8, 1)", "INSERT INTO part VALUES (9, 9, 1)", "CONFLICT"],
+  ["a value of a partial index", "INSERT INTO part VALUES (8, 8, 1)", "INSERT INTO part VALUES (9, 8, 1)", "CONFLICT"],
+  [
+    "a row that enters a partial index",
+    "UPDATE part SET live = 1 WHERE id = 2",
+    "INSERT INTO part VALUES (9, 2, 1)",
+    "CONFLICT",
+  ],
   [
     "keys of several columns",
     "UPDATE pair SET n = 1 WHERE x = 1 AND y = 1",
@@ -155,7 +161,7 @@ const table: readonly (readonly [rule: string, first: Sql, second: Sql, vote: st
     "UPDATE pair SET n = 1 WHERE y = 2 AND x = 1",
     "yes",
   ],
-  ["half a key is a scan", "UPDATE pair SET n = 1 WHERE x = 1 AND y = 1", "SELECT * FROM pair WHERE x = 2", "CONFLICT"],
+  ["half a key", "UPDATE pair SET n = 1 WHERE x = 1 AND y = 1", "SELECT * FROM pair WHERE x = 1", "CONFLICT"],
   [
     "a child of a parent that is being deleted",
     "DELETE FROM p WHERE id = 2",
@@ -203,7 +209,7 @@ const table: readonly (readonly [rule: string, first: Sql, second: Sql, vote: st
   [
     "an upsert that does nothing",
     "UPDATE a SET n = 1 WHERE id = 1",
-    "INSERT INTO a VALUES (2, 'z', 0) ON CONFLICT DO NOTHING",
+    "INSERT INTO a VALUES (1, 'z', 0) ON CONFLICT DO NOTHING",
     "CONFLICT",
   ],
   [
@@ -213,16 +219,16 @@ const table: readonly (readonly [rule: string, first: Sql, second: Sql, vote: st
     "CONFLICT",
   ],
   [
-    "a rowid written as text locks the table",
+    "a rowid in a text that only SQLite converts locks the table",
     "UPDATE a SET n = 1 WHERE id = 1",
-    "SELECT * FROM a WHERE id = '2'",
+    "SELECT * FROM a WHERE id = '2.0'",
     "CONFLICT",
   ],
   ["an alias", "UPDATE a SET n = 1 WHERE id = 1", "UPDATE a AS x SET n = 2 WHERE x.id = 2", "yes"],
   [
-    "a join is a scan",
+    "a join on an expression is a scan",
     "UPDATE a SET n = 1 WHERE id = 1",
-    "SELECT * FROM a JOIN p ON p.id = a.id WHERE a.id = 2",
+    "SELECT * FROM a JOIN p ON p.id = a.id + 0 WHERE p.id = 2",
     "CONFLICT",
   ],
   [

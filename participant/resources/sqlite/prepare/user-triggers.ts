@@ -1,7 +1,9 @@
 /**
- * How the user's triggers fire each other on the work connection. `on` and `off` are SQLite's `recursive_triggers`. Without
- * a setting, a trigger fires again for all rows but the one that it is running for, as when it stamps `updated_at`. For that
- * the connection reads the triggers with calls added that note what is running. The file keeps them as they were written.
+ * The work connection reads the user's triggers with calls added. The file keeps them as they were written.
+ *
+ * - A trigger reports the values of its searches, so that only those rows are locked.
+ * - Its INSERTs go past the rowids of other branches.
+ * - Without the setting `recursiveTriggers`, it fires again for all rows but the one that it is running for.
  */
 
 import type Database from "better-sqlite3";
@@ -10,10 +12,13 @@ import { keyNames } from "../rows/rows.ts";
 import { keysOf } from "../rows/keys.ts";
 import type { Schema, Table } from "../statements/schema.ts";
 import type { Recursion } from "../statements/settings.ts";
-import type { Trigger } from "../statements/triggers.ts";
+import type { Search } from "../statements/conditions.ts";
+import { withRowids } from "../statements/numbering.ts";
+import { planTrigger, searchesOf, type SearchPlans } from "../statements/searches.ts";
+import { parseTrigger, type Trigger } from "../statements/triggers.ts";
 import { isSymbol, isWord, quoteName, sqlOf, type Token } from "../../../sql/tokens.ts";
 
-export class Reentry {
+export class UserTriggers {
   private readonly db: Database.Database;
   /** The texts that this connection reads in place of the file's, by those. */
   private readonly texts = new Map<string, string>();
@@ -21,6 +26,10 @@ export class Reentry {
   private readonly tables: Table[] = [];
   /** Triggers with their rows, the innermost last. */
   private readonly running: string[] = [];
+  /** By their number in the calls. */
+  private readonly plans: SearchPlans[] = [];
+  /** What the triggers of the last statement have searched. */
+  searches: Search[] = [];
   recursion: Recursion = "other-rows";
 
   /** @param db has `recursive_triggers` on */
@@ -28,9 +37,10 @@ export class Reentry {
     this.db = db;
     for (const table of schema.tables.values())
       for (const trigger of table.refusal === null ? table.triggers : []) {
-        const text = withCalls(trigger, table, this.tables.length);
-        if (text === null) continue;
-        this.texts.set(trigger.sql, text);
+        const planned = planTrigger(trigger, schema);
+        const numbered = parseTrigger(trigger.name, table.name, withRowids(trigger.sql, trigger.body, schema));
+        const reports = { condition: this.reportOf(planned?.condition), body: this.reportOf(planned?.body) };
+        this.texts.set(trigger.sql, withCalls(numbered, table, this.tables.length, reports));
         this.tables.push(table);
       }
     const options = { safeIntegers: true, varargs: true };
@@ -39,6 +49,17 @@ export class Reentry {
     );
     db.function("nemcon_enter", options, (...call: unknown[]) => this.running.push(this.idOf(call)));
     db.function("nemcon_leave", () => Number(this.running.pop() !== undefined));
+    db.function("nemcon_search", options, (number: unknown, ...values: unknown[]) => {
+      this.searches.push(...searchesOf(this.plans[Number(number)]?.plans ?? [], values as SqlValue[]));
+      return 0;
+    });
+  }
+
+  /** An expression that reports these searches, and is false. */
+  private reportOf(planned: SearchPlans | undefined): string {
+    if (planned === undefined || planned.plans.length === 0) return "0";
+    const values = planned.references.map(({ qualifier, text }) => `${qualifier}.${text}`);
+    return `nemcon_search(${[this.plans.push(planned) - 1, ...values].join()})`;
   }
 
   private idOf([trigger, ...key]: readonly unknown[]): string {
@@ -55,6 +76,7 @@ export class Reentry {
   begin(recursion: Recursion | null): void {
     // A statement that failed did not leave the triggers that it was in.
     this.running.length = 0;
+    this.searches = [];
     if (recursion === null || recursion === this.recursion) return;
     // This makes SQLite compile every statement again.
     this.db.pragma(`recursive_triggers = ${recursion === "off" ? "OFF" : "ON"}`);
@@ -62,19 +84,21 @@ export class Reentry {
   }
 }
 
-/** @returns null where the trigger writes nothing, or runs before its row has a key */
-function withCalls({ event, isAfter, head, condition, body }: Trigger, table: Table, number: number): string | null {
+function withCalls(
+  { event, isAfter, head, condition, body }: Trigger,
+  table: Table,
+  number: number,
+  reports: Record<"condition" | "body", string>,
+): string {
   const isInsert = event === "INSERT";
-  const writes = body.some((token) => isWord(token, "INSERT", "UPDATE", "DELETE", "REPLACE"));
-  if (!writes || (isInsert && !isAfter)) return null;
-
   const call = (name: string, row: "OLD" | "NEW"): string =>
     `${name}(${[number, ...keyNames(table).map((column) => `${row}.${quoteName(column)}`)].join(", ")})`;
-  const isRunning = call("nemcon_is_running", isInsert ? "NEW" : "OLD");
+  // Before an insert, the row has no key yet.
+  const isRunning = isInsert && !isAfter ? "0" : call("nemcon_is_running", isInsert ? "NEW" : "OLD");
   // The body finds the row under its new key only after the change.
-  const enter = call("nemcon_enter", isAfter && event !== "DELETE" ? "NEW" : "OLD");
-  return `${sqlOf(head)} WHEN CASE WHEN ${isRunning} THEN 0 ELSE (${sqlOf(condition) || "1"}) END
-    BEGIN SELECT ${enter}; ${leavingAtIgnore(body)} SELECT nemcon_leave(); END`;
+  const enter = call("nemcon_enter", isInsert || (isAfter && event === "UPDATE") ? "NEW" : "OLD");
+  return `${sqlOf(head)} WHEN CASE WHEN ${isRunning} THEN 0 WHEN ${reports.condition} THEN 0 ELSE (${sqlOf(condition) || "1"}) END
+    BEGIN SELECT ${enter}, ${reports.body}; ${leavingAtIgnore(body)} SELECT nemcon_leave(); END`;
 }
 
 /** RAISE(IGNORE) ends the trigger without an error, before its last statement. */

@@ -1,0 +1,105 @@
+/** The rows that one call has written, and what follows from them: the branch's changes, locks and broken keys. */
+
+import { type ChangedRow, effectOf } from "../rows/footprint.ts";
+import { checkForeignKeys, type TouchedRow } from "../rows/foreign-keys.ts";
+import { isSameImage } from "../rows/images.ts";
+import { searchesOfStep } from "../rows/key-searches.ts";
+import type { Lock } from "../rows/locks.ts";
+import type { Changes, RowChange } from "../rows/redo.ts";
+import { type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
+import { locksOfSearch } from "../rows/search-locks.ts";
+import type { Search } from "../statements/conditions.ts";
+import type { Table } from "../statements/schema.ts";
+import { checkRowCount, type Write } from "./capture.ts";
+import type { WorkConnection } from "./connection.ts";
+import type { EarlierRows } from "./earlier-rows.ts";
+
+export interface Effect extends Omit<Changes, "marks"> {
+  /** The changes that this call has made or renewed. */
+  readonly fresh: readonly RowChange[];
+  readonly brokenKey: string | null;
+}
+
+interface Touched {
+  readonly table: Table;
+  readonly key: RowKey;
+  readonly steps: Write[];
+}
+
+export class TouchedRows {
+  private readonly work: WorkConnection;
+  private readonly committed: Rows;
+  private readonly earlier: EarlierRows;
+  private readonly touched = new Map<string, Touched>();
+  /** Whether REPLACE may have deleted rows without a trigger. */
+  private hasReplaced = false;
+
+  constructor(work: WorkConnection, committed: Rows, earlier: EarlierRows) {
+    this.work = work;
+    this.committed = committed;
+    this.earlier = earlier;
+  }
+
+  /** Takes what was captured of the last statement. */
+  collect(hasReplaced: boolean): void {
+    const { capture } = this.work;
+    for (const write of capture.writes) for (const key of write.keys) this.touch(write.table, key).steps.push(write);
+    for (const { table, key } of capture.replaced(this.committed)) {
+      const own = this.earlier.index.in(table).get(key);
+      if (own === undefined) this.touch(table, key);
+    }
+    this.hasReplaced ||= hasReplaced;
+  }
+
+  private touch(table: Table, key: RowKey): Touched {
+    const id = `${table.id}\0${rowKeyText(table, key)}`;
+    const row = { table, key, steps: this.touched.get(id)?.steps ?? [] };
+    this.touched.set(id, row);
+    return row;
+  }
+
+  /**
+   * @param locks gets the locks of the changes
+   * @param fits false: the keys of the earlier rows have to be checked too, and all of those are present
+   */
+  effectOn(changes: Changes, locks: Lock[], fits: boolean): Effect {
+    const { rows, schema } = this.work;
+    const { index, present } = this.earlier;
+    if (!fits || this.hasReplaced) for (const row of present.keys()) this.touch(this.earlier.tableOf(row), row.key);
+    const changed: ChangedRow[] = [];
+    const checked: TouchedRow[] = [];
+    const gone = new Set<RowChange>();
+    for (const touched of this.touched.values()) {
+      const { table, key } = touched;
+      const own = index.in(table).get(key);
+      const row = { table, key, before: this.committed.read(table, key), after: rows.read(table, key) };
+      const stride = own === undefined ? row : { ...row, before: present.get(own) ?? null };
+      checked.push(fits ? stride : row);
+      for (const search of this.passingSearches(touched, stride)) locks.push(...locksOfSearch(this.committed, search));
+      if (own !== undefined && isSameImage(stride.before, row.after)) continue;
+      if (own !== undefined) gone.add(own);
+      changed.push(row);
+    }
+    const foreign = checkForeignKeys(rows, schema, checked);
+    for (const lock of foreign.locks) locks.push(lock);
+    const { rows: fresh, signatures } = effectOf(changed, locks);
+    const all = index.replace(gone, fresh);
+    checkRowCount(all.length);
+    const isLeft = ([id]: [string, string]): boolean =>
+      fresh.length === changed.length || all.some(({ table }) => table === id);
+    const merged =
+      changed.length === 0 ? changes.signatures : new Map([...changes.signatures, ...signatures].filter(isLeft));
+    return { rows: all, signatures: merged, fresh, brokenKey: foreign.violation };
+  }
+
+  /** The locks of a change cover its first and last keys. Keys that the row had in between were searched too. */
+  private passingSearches({ table, steps }: Touched, { before, after }: TouchedRow): Search[] {
+    const isReplaced =
+      this.hasReplaced && before !== null && steps.some((step) => step.before === null || step.keys.length > 1);
+    const isLost = this.hasReplaced && after === null && steps.length > 0;
+    if (steps.length < 2 && !isReplaced && !isLost) return [];
+    const all = isReplaced ? [{ before, after: null }, ...steps] : steps;
+    const searches = all.map((step) => searchesOfStep(this.work.schema, table, step)).filter((each) => each.length > 0);
+    return searches.length > 1 || isLost || after === null ? searches.flat() : [];
+  }
+}
