@@ -85,7 +85,12 @@ const listsOf = (texts: Record<string, string>) =>
   Object.fromEntries(Object.entries(texts).map(([object, ids]) => [object, ids.match(/\S+/g) ?? []]));
 
 async function race(seed: number, planted: "nothing" | "no read check" | "no turns") {
-  const site = await openSite(SCHEMA, planted === "no read check" ? here("without-read-check.ts") : undefined);
+  const commands = {
+    nothing: undefined,
+    "no read check": here("without-read-check.ts"),
+    "no turns": here("without-hold.ts"),
+  };
+  const site = await openSite(SCHEMA, commands[planted]);
   onTestFinished(site.close);
   const node = writer(process.execPath, here("writer.ts"), site.file, site.address, planted);
   const python = writer("python3", "-B", here("writer.py"), site.file);
