@@ -2,7 +2,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { Drain, type MigrationObstacle } from "../../participant/resources/sqlite/migration/drain.ts";
+import { MigrationDrain, type MigrationObstacle } from "../../participant/resources/sqlite/migration/drain.ts";
 import { isError, NemconError, usage } from "../../runtime/errors/index.ts";
 import { realFile } from "../../runtime/journal/index.ts";
 import { Child, codeOf } from "../../runtime/process/index.ts";
@@ -34,7 +34,7 @@ export async function migrate(shell: Shell, migration: Migration): Promise<void>
     else child.pass(signal);
     stop.abort();
   });
-  const drain = onFile(database, () => new Drain(realFile(database)));
+  const drain = onFile(database, () => new MigrationDrain(realFile(database)));
   try {
     await untilDrained(drain, migration, shell.output, stop.signal);
     if (stop.signal.aborted) return;
@@ -52,7 +52,7 @@ export async function migrate(shell: Shell, migration: Migration): Promise<void>
 }
 
 async function untilDrained(
-  drain: Drain,
+  drain: MigrationDrain,
   { database, timeoutMs }: Migration,
   output: Output,
   stop: AbortSignal,

@@ -19,7 +19,7 @@ export type MigrationObstacle =
 
 const BUSY_MS = 50;
 
-export class Drain {
+export class MigrationDrain {
   private readonly file: string;
   private readonly lock: MigrationLock;
   private readonly journal = new PreparedInJournal();
