@@ -5,7 +5,7 @@ import type Database from "better-sqlite3";
 import { WriteLock } from "../../../../runtime/write-turns/index.ts";
 import { Rows } from "../rows/rows.ts";
 import { Analyst, type AnalystOptions } from "../statements/reads.ts";
-import { isGuard, type Schema, schemaVersion } from "../statements/schema.ts";
+import { firesInBranches, type Schema, schemaVersion } from "../statements/schema.ts";
 import { addBareTables } from "./bare-tables.ts";
 import { Capture } from "./capture.ts";
 import { UserTriggers } from "./user-triggers.ts";
@@ -40,6 +40,7 @@ export class WorkConnection {
   highestInsert: (table: string) => bigint | null = () => null;
   /** Those of the analyst, which only compile, and `db`. */
   private readonly connections: Database.Database[] = [];
+  private readonly withGuards: Set<Database.Database>;
 
   constructor(options: WorkOptions, schema: Schema) {
     this.options = options;
@@ -57,7 +58,10 @@ export class WorkConnection {
       this.bare = new Rows(this.db, true);
       this.triggers = new UserTriggers(this.db, schema);
       this.capture = new Capture(this.db, schema);
-      this.analyst = new Analyst(this.connect("off"), this.connect("on"), schema, options);
+      const plain = this.connect("off");
+      const enforcing = this.connect("on");
+      this.withGuards = new Set([plain, enforcing]);
+      this.analyst = new Analyst(plain, enforcing, schema, options);
       this.lock = new WriteLock(this.db);
     } catch (error) {
       this.close();
@@ -84,14 +88,18 @@ export class WorkConnection {
    * @throws SQLite's error where another program keeps the file locked
    */
   renew(version: number): void {
-    const isHidden = (name: string): boolean => isGuard(name) || this.schema.indexTriggers.includes(name);
+    const isHidden = (name: string): boolean => !firesInBranches(this.schema, name);
     const rewrite = (): void => {
       if (schemaVersion(this.db) !== version) return;
       this.triggers.rewrite();
       addBareTables(this.db, this.schema);
     };
-    const versions = this.connections.map((db) => hideTriggers(db, isHidden, db === this.db ? rewrite : undefined));
-    this.version = versions.every((each) => each === version) ? version : null;
+    // The analyst's connections run nothing, so they keep the schema that they have read once.
+    for (const db of this.withGuards) {
+      hideTriggers(db, isHidden);
+      this.withGuards.delete(db);
+    }
+    this.version = hideTriggers(this.db, isHidden, rewrite) === version ? version : null;
   }
 
   rollback(): void {

@@ -3,7 +3,7 @@
 import type Database from "better-sqlite3";
 import type { Bound } from "./parameters.ts";
 import { type Pattern, patternOf } from "./point.ts";
-import { has, type Schema } from "./schema.ts";
+import { firesInBranches, has, type Schema } from "./schema.ts";
 import { parseStatement, type Statement } from "./statement.ts";
 import { withRowids } from "./numbering.ts";
 import { planSearches, planTrigger, type SearchPlan } from "./searches.ts";
@@ -109,8 +109,11 @@ export class Analyst {
 
   private analyseAnew(sql: string, statement: Statement): Analysis {
     const { schema, options } = this;
-    const plain = programsOf(this.plain, sql, schema.roots);
-    const enforced = statement.verb === "select" ? plain : programsOf(this.enforcing, sql, schema.roots);
+    // After an unknown name, SQLite may have read the schema again, with all its triggers.
+    const programsOn = (db: Database.Database): Program[] =>
+      programsOf(db, sql, schema.roots).filter(({ trigger }) => trigger === null || firesInBranches(schema, trigger));
+    const plain = programsOn(this.plain);
+    const enforced = statement.verb === "select" ? plain : programsOn(this.enforcing);
     const pragmas = pragmasIn(sql);
     if (pragmas !== null) checkPragmas(options, pragmas, plain, enforced);
     const programs = options.foreignKeys === "off" ? plain : [...plain, ...enforced];

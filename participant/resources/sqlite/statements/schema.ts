@@ -153,8 +153,12 @@ export function isReserved(name: string): boolean {
 }
 
 /** nemcon's own triggers, which refuse writes from outside (guard-triggers.ts). */
-export function isGuard(trigger: string): boolean {
+function isGuard(trigger: string): boolean {
   return /^nemcon_guard_/i.test(trigger);
+}
+
+export function firesInBranches({ indexTriggers }: Schema, trigger: string): boolean {
+  return !isGuard(trigger) && !indexTriggers.includes(trigger);
 }
 
 /** Rows of a statement without parameters, integers as numbers whatever the connection's default. */

@@ -29,6 +29,13 @@ test.each([
   expect(guarded(bench)).toBe(tables);
 });
 
+test("a statement with an unknown name does not make later ones see the new triggers", () => {
+  const bench = openBench(SCHEMA);
+  bench.run(id(1), sql("SELECT * FROM other"));
+  expect(voteOf(bench.prepare(id(2), sql("DELETE FROM missing")))).toBe("STATEMENT_FAILED");
+  expect(describeAnswer(bench.prepare(id(3), sql("INSERT INTO other VALUES (1)")))).toBe("yes");
+});
+
 test("new triggers for one table abort no branch that has scanned another", () => {
   const bench = openBench(SCHEMA);
   bench.work(id(1), 1, sql("SELECT * FROM other", "INSERT INTO other VALUES (1)"));
