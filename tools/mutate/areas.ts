@@ -228,7 +228,7 @@ export const areas: Readonly<Record<string, Area>> = {
       ...["blocks", "comparisons", "conditions", "searches"].map((name) => `statements/${name}`),
       ...["slices", "search-locks", "key-searches"].map((name) => `rows/${name}`),
     ].map((file) => `${resources}/sqlite/${file}.ts`),
-    tests: [`test/${resources}/sqlite/searches`],
+    tests: ["searches", "slices", "side-by-side"].flatMap((name) => pure(`searches/${name}`, "sqlite")),
   },
   external: {
     sources: ["participant/resources/external"],

@@ -87,6 +87,8 @@ export function randomWork(dice: Dice): RandomStatement {
     () =>
       `SELECT id FROM ${table} x WHERE ${term()} AND NOT EXISTS (SELECT 1 FROM ${other} y WHERE ${term(side())}) ORDER BY id`,
     () => `SELECT id, n FROM ${table} WHERE ${term()} UNION SELECT id, n FROM ${other} WHERE ${term()} ORDER BY 1, 2`,
+    () =>
+      `WITH p AS (SELECT id, up, b AS a, a AS b FROM c) SELECT * FROM p x JOIN main.p y ON ${link()} WHERE ${term("x.")} ORDER BY x.id, y.id`,
     () => `SELECT json(a) FROM ${table} WHERE ${term()} ORDER BY id`,
   ];
   const writes = [
