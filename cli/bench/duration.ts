@@ -7,6 +7,7 @@ const costs = {
   replicas: { warmUp: 60, round: 4, second: 4 },
   shop: { warmUp: 12, round: 3, second: 2.5 },
   events: { warmUp: 12, round: 2, second: 1.5 },
+  tpcc: { warmUp: 7, round: 2.5, second: 1 },
 } as const;
 
 const START_SECONDS = 20;

@@ -27,6 +27,7 @@ interface Options {
   readonly shop?: true;
   readonly production?: true;
   readonly events?: true;
+  readonly tpcc?: true;
   readonly overloadSeconds?: number;
   readonly openSnapshot?: true;
   readonly keys?: number;
@@ -44,6 +45,9 @@ const LONGEST_SECONDS = 600;
 const SIZE = { quick: 2_000, usual: 1_000_000, most: 10_000_000 } as const;
 /** The defaults that `--shop` replaces. Its transactions wait for each other, so its measurements are longer. */
 const SHOP_DEFAULTS = { rounds: 3, seconds: 3, rows: 10_000 } as const;
+const TPCC_DEFAULTS = { rounds: 3, seconds: 4, rows: 10_000 } as const;
+/** From a hundredth of TPC-C's items to all of them. */
+const TPCC_ROWS = { fewest: 1_000, most: 100_000 } as const;
 const OVERLOAD_SECONDS = { quick: 1, usual: 8 } as const;
 /** The situation `transfers` needs so many. */
 const FEWEST_SHOP_ROWS = 10;
@@ -87,6 +91,13 @@ export function define(command: Command, shell: Shell): void {
         "start PostgreSQL, and measure the CPU time of applying an event once: the parts keyed and consume, and their baselines inbox and inbox-batches",
       ).conflicts(["databases", "replicas", "shop", "keys", "transactions", "openSnapshot", "plant"]),
     )
+    .addOption(
+      new Option(
+        "--tpcc",
+        "measure a workload derived from TPC-C on SQLite: the parts functions, statements and crowded, and their baselines plain, postgres and postgres-crowded; " +
+          `by default ${TPCC_DEFAULTS.rounds} rounds of ${TPCC_DEFAULTS.seconds} s with ${TPCC_DEFAULTS.rows} items (--rows)`,
+      ).conflicts(["databases", "replicas", "shop", "events", "keys", "transactions", "openSnapshot", "plant"]),
+    )
     .option(
       "--overload-seconds <number>",
       `with --shop: length of each overload in the parts overload and gateway (default: ${OVERLOAD_SECONDS.usual})`,
@@ -123,7 +134,7 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--profile",
-      "at the end, run one more measurement under V8's profiler and show where the time goes: of streamed; with --replicas of rate; with --shop of the first part; with --events of keyed, or else of consume; with --databases postgres of tickets, or of the last way in an --only without it",
+      "at the end, run one more measurement under V8's profiler and show where the time goes: of streamed; with --replicas of rate; with --shop of the first part; with --events of keyed, or else of consume; with --tpcc of statements, or else of crowded or functions; with --databases postgres of tickets, or of the last way in an --only without it",
     )
     .addOption(
       new Option(
@@ -148,6 +159,7 @@ export function define(command: Command, shell: Shell): void {
     ["nemcon bench --shop --only hot --rounds 1 --profile", "where the time goes on one hot row"],
     ["nemcon bench --shop --only overload --rounds 1 --overload-seconds 300", "memory over ten minutes of overload"],
     ["nemcon bench --events", "keyed transactions and consumers, beside an inbox table; three minutes"],
+    ["nemcon bench --tpcc", "long transactions on SQLite, beside the plain driver and PostgreSQL; three minutes"],
     ["nemcon bench --json --directory /data > bench.json", "on another disk, as JSON"],
     ["nemcon bench --only streamed --rounds 1 --profile", "where the time goes"],
     ["nemcon bench --profile --write report.md", "all tables, also in a file"],
@@ -156,7 +168,11 @@ export function define(command: Command, shell: Shell): void {
 
 function optionsOf(command: Command): Options {
   const options = command.opts<Options>();
-  const replaced = { ...(options.shop && SHOP_DEFAULTS), ...(options.quick && { seconds: QUICK_SECONDS }) };
+  const replaced = {
+    ...(options.shop && SHOP_DEFAULTS),
+    ...(options.tpcc && TPCC_DEFAULTS),
+    ...(options.quick && { seconds: QUICK_SECONDS }),
+  };
   const defaults = Object.entries(replaced).filter(([name]) => command.getOptionValueSource(name) === "default");
   return { ...options, ...Object.fromEntries(defaults) };
 }
@@ -172,6 +188,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const { rounds, rows, seed, directory = null, quick = false, profile = false, write, plant = null } = options;
   checkOptions(options);
   checkShopOptions(options);
+  if (options.tpcc === true) checkTpccOptions(options);
   // Loaded here, so that --help and usage errors don't wait for it.
   const lab = await import("../../lab/bench/index.ts");
   const { reportText } = await import("../bench/text.ts");
@@ -209,6 +226,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
     if (options.production === true) await measure("shop", lab.productionBenchmark);
     else if (shop) await measure("shop", lab.shopBenchmark(overloadSeconds));
     else if (options.events === true) await measure("events", lab.eventsBenchmark);
+    else if (options.tpcc === true) await measure("tpcc", lab.tpccBenchmark);
     else if (options.replicas === true) await measure("replicas", lab.replicasBenchmark({ keys, transactions }));
     else if (options.databases === "postgres") await measure("postgres", lab.postgresBenchmark({ openSnapshot }));
     else await measure("sqlite", lab.sqliteBenchmark(plant));
@@ -240,6 +258,13 @@ function checkShopOptions({ shop, production, overloadSeconds, only, rows }: Opt
   if (shop !== true) return;
   if (rows < FEWEST_SHOP_ROWS) throw usage(`With --shop, --rows must be at least ${FEWEST_SHOP_ROWS}.`);
   checkDriver("--shop");
+}
+
+/** @throws NemconError USAGE */
+function checkTpccOptions({ only, rows }: Options): void {
+  const { fewest, most } = TPCC_ROWS;
+  if (rows < fewest || rows > most) throw usage(`With --tpcc, --rows must be from ${fewest} to ${most}.`);
+  if (only?.includes("postgres") ?? true) checkDriver("The baseline postgres of --tpcc");
 }
 
 /** @throws NemconError USAGE */
@@ -289,6 +314,7 @@ function commandLine({
   shop,
   production,
   events,
+  tpcc,
   overloadSeconds,
   openSnapshot,
   keys,
@@ -309,6 +335,7 @@ function commandLine({
     ...(shop === true ? ["--shop"] : []),
     ...(production === true ? ["--production"] : []),
     ...(events === true ? ["--events"] : []),
+    ...(tpcc === true ? ["--tpcc"] : []),
     ...(overloadSeconds === undefined ? [] : [`--overload-seconds ${overloadSeconds}`]),
     ...(openSnapshot === true ? ["--open-snapshot"] : []),
     ...(keys === undefined ? [] : [`--keys ${keys}`]),

@@ -1,4 +1,4 @@
-/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/`, `shop/`, `production/` and `events/` each define one, and share the other folders. */
+/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/`, `shop/`, `production/`, `tpcc/` and `events/` each define one, and share the other folders. */
 
 export { eventsBenchmark } from "./events/benchmark.ts";
 export { runBenchmark, type Benchmark } from "./harness/run.ts";
@@ -10,3 +10,4 @@ export { contentsOf, type BenchReport, type ReportContents } from "./report/repo
 export { roughTime } from "../index.ts";
 export { shopBenchmark } from "./shop/benchmark.ts";
 export { sqliteBenchmark } from "./sqlite/benchmark.ts";
+export { tpccBenchmark } from "./tpcc/benchmark.ts";

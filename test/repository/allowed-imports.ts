@@ -103,7 +103,7 @@ const allowed: Readonly<Record<string, Row>> = {
     entries: ["cluster.ts"],
   },
   "lab/bench": {
-    folders: [...processes, "lab/cluster", "embedded", "orm"],
+    folders: [...processes, "lab/cluster", "embedded", "orm", "participant"],
     packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/,
     entries: ["postgres/server.ts", "shop/pair.ts"],
   },

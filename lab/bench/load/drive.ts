@@ -13,10 +13,10 @@ export interface Loop {
   readonly first?: number | undefined;
 }
 
-export interface LoopEvents {
-  next(): OneShot;
+export interface LoopEvents<Job = OneShot> {
+  next(): Job;
   /** Called for each answer, in order, also during the warm-up and after the measurement. */
-  hear(job: OneShot, told: WayAnswer, why: string): void;
+  hear(job: Job, told: WayAnswer, why: string): void;
   /** Called when the measurement begins, and when it ends. */
   edge(): void;
 }
@@ -38,10 +38,10 @@ const BOUND_MS = 60_000;
  * @param samples the latencies of earlier turns of the same measurement
  * @throws Error if answers are missing for too long
  */
-export function drive(
-  way: Way,
+export function drive<Job>(
+  way: Way<Job>,
   { concurrency, warmUpMs, measureMs, first }: Loop,
-  events: LoopEvents,
+  events: LoopEvents<Job>,
   samples = new Samples(),
 ): Promise<Driven> {
   const counts: Record<WayAnswer, number> = { committed: 0, aborted: 0, unknown: 0 };

@@ -84,12 +84,12 @@ export class TurnSums {
   }
 
   /** @returns all answers of the turn, also those before and after its measured time */
-  async add(way: Way, loop: Loop, next: LoopEvents["next"], hear?: LoopEvents["hear"]): Promise<TurnAnswers> {
+  async add<Job>(way: Way<Job>, loop: Loop, next: () => Job, hear?: LoopEvents<Job>["hear"]): Promise<TurnAnswers> {
     const { pids, sums, cpuMs, reasons } = this;
     const answers = { committed: 0, aborted: 0, unknown: 0, unconfirmed: 0 };
     // What was used before the first edge is subtracted, and what was used before the second is added.
     let sign = -1;
-    const events: LoopEvents = {
+    const events: LoopEvents<Job> = {
       next,
       hear: (job, answer, why) => {
         answers[answer] += 1;

@@ -22,6 +22,8 @@ export type WorkerRole =
   | "shop"
   | "shop-service"
   | "events"
+  | "tpcc"
+  | "tpcc-participant"
   | "fan-out"
   | "storage"
   | "echo"

@@ -108,7 +108,7 @@ export class Processes {
    */
   worker(name: string, role: WorkerRole, more: Readonly<Record<string, string>> = {}): StartedWorker {
     this.checkRuns();
-    const [program, ...flags] = role === "fan-out" ? serverNode : [process.execPath];
+    const [program, ...flags] = role === "fan-out" || role === "tpcc-participant" ? serverNode : [process.execPath];
     const log = logFile(this.directory, name);
     const descriptor = openSync(log, "a");
     const child = spawn(program, [...this.profiling(name), ...flags, worker, role], {

@@ -50,6 +50,8 @@ export interface ReportOutline {
   readonly title: string;
   /** What a transaction does. */
   readonly about: string;
+  /** A clause that states the size of the data. Default: the rows of each table. */
+  readonly data?: string;
   readonly summary?: PrintedTable;
   readonly sections: readonly ReportSection[];
   /** What a reader learns from a figure, by its name. */

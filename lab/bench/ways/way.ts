@@ -9,10 +9,10 @@ export type WayAnswer = "committed" | "aborted" | "unknown";
 /** Called once, after `submit` has returned. `why`: the reason if the transaction did not commit, or else its `detail`. */
 export type Tell = (told: WayAnswer, why: string) => void;
 
-export interface Way {
+export interface Way<Job = OneShot> {
   /** Whether its connection has ended, and it does not make another one. Default: false. */
   isLost?(): boolean;
-  submit(job: OneShot, tell: Tell): void;
+  submit(job: Job, tell: Tell): void;
 }
 
 export function tellOutcome({ kind, reason }: proto.Outcome__Output, tell: Tell): void {
