@@ -27,6 +27,10 @@ export class HoldBudget {
     return this.usedMs >= LONGEST_HOLD_MS;
   }
 
+  get hasBusyWriter(): boolean {
+    return performance.now() - this.writerSeenMs < BUSY_WRITER.seenWithinMs;
+  }
+
   /** Whether new votes should wait. */
   wantsGap(): boolean {
     this.count();

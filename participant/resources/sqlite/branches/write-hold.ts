@@ -63,10 +63,11 @@ export class WriteHold {
     if (isWanted) this.checkLater();
   }
 
-  /** Keeps a lock that was free just now for the next turn. */
-  reserve(): void {
+  /** Takes the lock for work or a write that is about to come. @returns false: another program has it */
+  reserve(): boolean {
     this.lock();
     this.checkLater();
+    return this.connection.inTransaction;
   }
 
   close(): void {

@@ -27,6 +27,10 @@ const POLL_MS = 2;
 export const REMEMBERED_LOSERS = 1_024;
 const SLEEPER = new Int32Array(new SharedArrayBuffer(4));
 
+function isYes(answer: ResourceAnswer | null): boolean {
+  return answer?.kind === "prepared" && answer.vote === "yes";
+}
+
 export class WriteTurns {
   /** null: no engine would repeat a postponed call. */
   host: Pick<ResourceHost, "ready"> | null = null;
@@ -125,7 +129,8 @@ export class WriteTurns {
 
   /** To be called after calls have run, and no connection is in a transaction. */
   noteAnswers(calls: readonly ResourceCall[], answers: readonly (ResourceAnswer | null)[]): void {
-    this.hold?.resume();
+    if (this.hold?.budget.hasBusyWriter === true && answers.some(isYes)) this.hold.reserve();
+    else this.hold?.resume();
     if (this.lockedOut?.isEmpty !== false) return;
     for (const [at, { transaction }] of calls.entries())
       if (answers[at]?.kind !== "later") this.lockedOut.delete(transaction);
@@ -155,8 +160,14 @@ export class WriteTurns {
       }
       if (request.act === "prepare") this.youngestVoter = Math.max(this.youngestVoter, began);
       if (isNewRerun) this.claimFor(transaction);
-      return true;
+      return !(hasWork && request.act === "prepare" && this.waitsBeforeReading(transaction));
     });
+  }
+
+  /** Beside a busy writer, a submit has the lock from its first read to its vote, or one insert could abort a whole turn. */
+  private waitsBeforeReading(transaction: TransactionId): boolean {
+    if (this.hold?.budget.hasBusyWriter !== true || this.hold.reserve()) return false;
+    return this.lockedOut?.add(transaction) === true;
   }
 
   isRerun(transaction: TransactionId): boolean {

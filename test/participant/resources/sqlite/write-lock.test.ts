@@ -137,6 +137,21 @@ describe("the participant keeps the lock", () => {
     expect(isHeld()).toBe(false);
   });
 
+  test("from a submit's first read to its vote, beside a busy writer", () => {
+    const { other, resource, vote, commit, write, isHeld } = open();
+    vote(1);
+    commit(1);
+    other.exec("INSERT INTO visit VALUES (1)");
+    write();
+    const request = { act: "prepare", work: packWork(sql("DELETE FROM sale WHERE id = 1")) } as const;
+    const submit = () => voteOf(resource.execute([call(2, request)])[0]!);
+    other.exec("BEGIN IMMEDIATE");
+    expect(submit()).toBe("later");
+    other.exec("COMMIT");
+    pass(10);
+    expect([submit(), isHeld()]).toEqual(["yes", true]);
+  });
+
   test("until it stops", () => {
     const { vote, resource, isHeld } = open();
     vote(1);
