@@ -70,7 +70,7 @@ const allowed: Readonly<Record<string, Row>> = {
       "{server,database-probes,connection-budget}.ts",
       "tables/index.ts",
       "messaging/*",
-      "resources/sqlite/migration/drain.ts",
+      "resources/sqlite/{index,migration/drain}.ts",
       "resources/external/{resource,tickets,parts,branch,own-tables,journal-tables}.ts",
       "resources/sql-common/{ownership,connections,server,lock-watch}.ts",
     ],

@@ -139,7 +139,7 @@ class Attempt {
     this.before = before;
     this.earlier = new EarlierRows(work, committed, before.changes);
     this.touched = new TouchedRows(work, committed, this.earlier);
-    this.marks = new Marks(work, before);
+    this.marks = new Marks(work, before.changes.marks, (table) => before.others.reservedBy(before.transaction, table));
     this.lastChanges = before.lastChanges;
     this.lastInsertRowid = before.lastInsertRowid;
     work.highestInsert = (table) => before.others.highestInsert(before.transaction, table);

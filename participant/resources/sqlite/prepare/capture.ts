@@ -6,13 +6,13 @@ import { Refusal } from "../../../sql/refusal.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { valuesHeld } from "../rows/held.ts";
 import { isSameImage } from "../rows/images.ts";
-import { keyColumnsOf, type PartialRow, searchesOfInsert, type Step } from "../rows/key-searches.ts";
+import { keyColumnsOf, type PartialRow, searchesOfInsert, type RowStep } from "../rows/key-searches.ts";
 import { keyNames, type RowKey, type Rows } from "../rows/rows.ts";
 import type { Search } from "../statements/conditions.ts";
 import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
 
 /** One write, with the values of the row's unique and foreign keys. */
-export interface Write extends Step {
+export interface Write extends RowStep {
   readonly table: Table;
   /** The row's own key before and after, as far as the row is there. */
   readonly keys: readonly RowKey[];

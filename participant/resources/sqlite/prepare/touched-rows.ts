@@ -14,7 +14,7 @@ import { checkRowCount, type Write } from "./capture.ts";
 import type { WorkConnection } from "./connection.ts";
 import type { EarlierRows } from "./earlier-rows.ts";
 
-export interface Effect extends Omit<Changes, "marks"> {
+export interface CallEffect extends Omit<Changes, "marks"> {
   /** The changes that this call has made or renewed. */
   readonly fresh: readonly RowChange[];
   readonly brokenKey: string | null;
@@ -62,7 +62,7 @@ export class TouchedRows {
    * @param locks gets the locks of the changes
    * @param fits false: the keys of the earlier rows have to be checked too, and all of those are present
    */
-  effectOn(changes: Changes, locks: Lock[], fits: boolean): Effect {
+  effectOn(changes: Changes, locks: Lock[], fits: boolean): CallEffect {
     const { rows, schema } = this.work;
     const { index, present } = this.earlier;
     if (!fits || this.hasReplaced) for (const row of present.keys()) this.touch(this.earlier.tableOf(row), row.key);

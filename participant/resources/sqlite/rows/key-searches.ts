@@ -10,7 +10,7 @@ import { isSame } from "./keys.ts";
 export type PartialRow = readonly (SqlValue | undefined)[];
 
 /** One write of one row. */
-export interface Step {
+export interface RowStep {
   readonly before: PartialRow | null;
   readonly after: PartialRow | null;
 }
@@ -24,7 +24,7 @@ export function keyColumnsOf(table: Table): number[] {
   return table.stored.filter((column) => columns.has(column));
 }
 
-export function searchesOfStep(schema: Schema, table: Table, step: Step): Search[] {
+export function searchesOfStep(schema: Schema, table: Table, step: RowStep): Search[] {
   const { before, after } = step;
   const searches: Search[] = [];
   if (after !== null) {
@@ -99,7 +99,7 @@ function valuesAt(row: PartialRow, column: number): SqlValue[] | undefined {
   return value === undefined ? undefined : [value];
 }
 
-export function changesAny({ before, after }: Step, columns: readonly number[]): boolean {
+export function changesAny({ before, after }: RowStep, columns: readonly number[]): boolean {
   if (before === null || after === null) return true;
   return columns.some((at) => before[at] === undefined || !isSame(before[at], after[at] ?? null));
 }

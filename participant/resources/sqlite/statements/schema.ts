@@ -113,7 +113,7 @@ export interface Schema {
 }
 
 /** A row of `sqlite_schema`. */
-export interface Entry {
+export interface SchemaEntry {
   readonly type: string;
   readonly name: string;
   readonly tbl_name: string;
@@ -175,8 +175,8 @@ export function schemaVersion(db: Database.Database): number {
   return known.get() ?? 0;
 }
 
-export function entriesOf(db: Database.Database): Entry[] {
-  return all<Entry>(db, "SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_schema ORDER BY rowid");
+export function entriesOf(db: Database.Database): SchemaEntry[] {
+  return all<SchemaEntry>(db, "SELECT type, name, tbl_name, rootpage, sql FROM main.sqlite_schema ORDER BY rowid");
 }
 
 /** Nothing is written. @param hasForeignKeys false: the tables are read as if they declared none */
@@ -235,7 +235,7 @@ export function readSchema(db: Database.Database, hasForeignKeys = true): Schema
 
 /** What `sqlite_schema` says about a table. */
 interface Declarations {
-  readonly own: readonly Entry[];
+  readonly own: readonly SchemaEntry[];
   readonly triggers: readonly Trigger[];
   /** All virtual tables of the file. */
   readonly virtual: readonly VirtualTable[];
@@ -405,7 +405,7 @@ function declaredCollations(tokens: readonly Token[]): (string | undefined)[] {
 function readIndex(
   db: Database.Database,
   row: IndexRow,
-  entries: readonly Entry[],
+  entries: readonly SchemaEntry[],
   columns: readonly Column[],
 ): { index: UniqueIndex; custom: string | null } {
   const read = all<IndexColumnRow>(db, `PRAGMA main.index_xinfo(${quoteName(row.name)})`);
