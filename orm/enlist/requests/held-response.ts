@@ -40,8 +40,24 @@ export interface HeldResponseListener {
   onTooLong(): void;
 }
 
+const HOLDER = Symbol("nemcon.held-response");
+type Holdable = ServerResponse & { [HOLDER]?: HeldResponse | null };
+type Flag = "headersSent" | "writableEnded";
+
+/** V8 turns an object into a slow dictionary if it gets getters of its own or loses a property, so these are shared and stay. */
+const FLAGS = { headersSent: flagGetter("headersSent"), writableEnded: flagGetter("writableEnded") };
+
+function flagGetter(name: Flag): PropertyDescriptor {
+  return {
+    configurable: true,
+    get(this: Holdable): unknown {
+      return this[HOLDER]?.flag(name) ?? Reflect.get(Object.getPrototypeOf(this) as object, name, this);
+    },
+  };
+}
+
 export class HeldResponse {
-  private readonly response: ServerResponse;
+  private readonly response: Holdable;
   private readonly listener: HeldResponseListener;
   private readonly originals = new Map<Method, OrmMethod>();
   private readonly calls: (readonly [Method, unknown[]])[] = [];
@@ -60,17 +76,20 @@ export class HeldResponse {
       this.originals.set(name, methods[name]);
       methods[name] = (...given) => (this.state === "sent" ? this.call(name, given) : this.keep(name, given));
     }
-    Object.defineProperties(response, {
-      headersSent: { configurable: true, get: () => this.state !== "sent" && this.status !== null },
-      writableEnded: { configurable: true, get: () => this.state !== "sent" && this.isEnded },
-    });
+    this.response[HOLDER] = this;
+    Object.defineProperties(response, FLAGS);
+  }
+
+  /** The value that the handler sees in place of Node's. */
+  flag(name: Flag): boolean {
+    return this.state !== "sent" && (name === "headersSent" ? this.status !== null : this.isEnded);
   }
 
   /** @throws what Node would have thrown at the handler, as for a body of the wrong type */
   send(): void {
     const { response } = this;
     this.state = "sent";
-    for (const name of ["headersSent", "writableEnded"]) Reflect.deleteProperty(response, name);
+    response[HOLDER] = null;
     response.statusCode = this.status ?? response.statusCode;
     // The wrappers of later middleware have run already.
     response.writeHead = this.originals.get("writeHead") as ServerResponse["writeHead"];
@@ -173,15 +192,16 @@ export class HeldResponse {
   /** Express destroys the socket for an error after the response, which it believes to be sent. */
   private keepSocket(): void {
     const { socket, req } = this.response;
-    if (req.httpVersionMajor !== 1 || !(socket instanceof Socket) || Object.hasOwn(socket, "destroy")) return;
-    const destroy = socket.destroy.bind(socket);
+    if (req.httpVersionMajor !== 1 || !(socket instanceof Socket)) return;
+    const destroy = Reflect.get(Object.getPrototypeOf(socket) as Socket, "destroy");
+    if (socket.destroy !== destroy) return;
     let isOwed = false;
     socket.destroy = (error) => {
       isOwed = error === undefined && socket.readable && this.state === "held";
-      return isOwed ? socket : destroy(error);
+      return isOwed ? socket : destroy.call(socket, error);
     };
     this.response.prependOnceListener("finish", () => {
-      Reflect.deleteProperty(socket, "destroy");
+      socket.destroy = destroy;
       if (isOwed) socket.destroySoon();
     });
   }
