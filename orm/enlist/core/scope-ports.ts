@@ -5,6 +5,7 @@ import type { CallProgress } from "../../../runtime/values/index.ts";
 import type { PendingEffect, SavedObject } from "./effect-ports.ts";
 import type { ScopeOutbox } from "./outbox.ts";
 import type { Gate } from "../gate/gate.ts";
+import type { SingleRunQueue } from "../gate/single-runs.ts";
 import type { EnlistOptions } from "../options.ts";
 import type { Loan, PartRoute } from "./ports.ts";
 import type { WaitClock } from "./wait-clock.ts";
@@ -13,6 +14,8 @@ import type { WaitClock } from "./wait-clock.ts";
 export interface EnlistedPool {
   readonly options: EnlistOptions;
   readonly gate: Gate;
+  /** Where requests wait whose handlers can run only once. Absent: they wait only at the gate. */
+  readonly singleRuns?: SingleRunQueue;
   openRoute(scope: TransactionScope): Promise<PartRoute>;
 }
 

@@ -11,6 +11,7 @@ import type { HandlerResponse, HeaderList } from "./held-response.ts";
 import { invalid, type RequestTransactionOptions } from "../options.ts";
 import { examineResponse } from "./rollback-if.ts";
 import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
+import { holdShutdown } from "../core/waiting-work.ts";
 import { transact } from "../transactions/transact.ts";
 import { refusal, type WholeResponse } from "./keys/stored-response.ts";
 
@@ -59,15 +60,25 @@ export class HandlerRun {
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...(shared !== undefined && { shared }),
     };
+    const { singleRuns } = this.pool;
+    // The pool knows nothing of a queued request, and has to stay open for it.
+    const endHold = singleRuns?.isFull === true ? holdShutdown(this.pool) : null;
+    if (singleRuns !== undefined) await singleRuns.enter(this, timeoutMs);
+    let hadConflict = false;
     try {
       const outcome = await transact(this.pool, async () => valueOf(...(await this.work())), options);
       if (outcome.kind === "committed") return outcome.transaction === this.scope?.transactionId ? "held" : outcome;
       if (outcome.kind !== "aborted") return failed("DEADLINE_EXCEEDED", "its outcome is not known", key ? 503 : 504);
+      hadConflict = outcome.reason === "CONFLICT";
       if (this.hasRolledItselfBack) return "held";
       const { reason, detail } = outcome;
       return reason === "KEY_IN_PROGRESS" ? IN_PROGRESS : failed(reason, detail, isPassing(outcome) ? 503 : 500);
     } catch (thrown) {
+      hadConflict = causeOf(thrown)[0] === "CONFLICT";
       return this.hasRolledItselfBack ? "held" : responseForError(thrown);
+    } finally {
+      singleRuns?.leave(this, hadConflict);
+      endHold?.();
     }
   }
 
