@@ -196,7 +196,7 @@ async function run(options: Options, shell: Shell): Promise<void> {
   const { keys = size, transactions = size, openSnapshot = false } = options;
   const { shop = false, overloadSeconds = quick ? OVERLOAD_SECONDS.quick : OVERLOAD_SECONDS.usual } = options;
   const measure = async <Results>(kind: BenchSize["kind"], benchmark: Benchmark<Results>): Promise<void> => {
-    const only = partsOf(options, benchmark.parts);
+    const only = partsOf(options, benchmark.parts, lab.hasOrmPackages());
     const lengths = {
       rounds: quick ? 1 : rounds,
       seconds: options.seconds,
@@ -280,10 +280,15 @@ function checkDriver(flag: string): void {
 function partsOf(
   { only: text, transactions, quick }: Options,
   parts: ReadonlyMap<string, string>,
+  hasOrm: boolean,
 ): ReadonlySet<string> {
   const canTrace = hasTracing();
   // The part `log` takes nearly as long as all others, so it has to be asked for.
-  const byDefault: Record<string, boolean> = { traced: canTrace, log: transactions !== undefined || quick === true };
+  const byDefault: Record<string, boolean> = {
+    traced: canTrace,
+    "sqlite-orm": hasOrm,
+    log: transactions !== undefined || quick === true,
+  };
   if (text === undefined) return new Set(parts.keys().filter((part) => byDefault[part] ?? true));
   const only = new Set(text.split(","));
   const strange = [...only].find((part) => !parts.has(part));
@@ -293,6 +298,8 @@ function partsOf(
   }
   if (only.has("traced") && !canTrace)
     throw usage("The part traced needs a package: npm install @opentelemetry/sdk-node");
+  if (only.has("sqlite-orm") && !hasOrm)
+    throw usage("The part sqlite-orm needs two packages in this directory: npm install express kysely");
   if (only.has("storage") && !only.has("streamed"))
     throw usage("The part storage repeats the writes of streamed: measure both with --only streamed,storage.");
   return only;

@@ -9,5 +9,6 @@ export { pageOf } from "./report/page.ts";
 export { contentsOf, type BenchReport, type ReportContents } from "./report/report.ts";
 export { roughTime } from "../index.ts";
 export { shopBenchmark } from "./shop/benchmark.ts";
+export { hasOrmPackages } from "./sqlite/application/packages.ts";
 export { sqliteBenchmark } from "./sqlite/benchmark.ts";
 export { tpccBenchmark } from "./tpcc/benchmark.ts";

@@ -76,16 +76,17 @@ async function setUp(stage: Stage, plant: Plant | null) {
     if (system !== "2pc-fresh") targets.set(system, await startTarget(stage, system, template));
   const writers = only.has("storage") || only.has("limits") ? await startWriters(stage, template) : null;
   const measureLimits = writers !== null && only.has("limits") ? await startLimits(stage, writers) : null;
-  const measureApplication = applicationParts.keys().some((part) => only.has(part))
-    ? await startApplication(stage)
-    : null;
+  const measureApplication =
+    only.has("sqlite-plain") || only.has("sqlite-mixed") ? await startApplication(stage, false) : null;
+  const measureWithOrm = only.has("sqlite-orm") ? await startApplication(stage, true) : null;
   let replayStreamed: (() => Promise<StorageMeasurement>) | null = null;
 
   return async (group: readonly string[], round: number): Promise<Partial<SqliteResults>> => {
     const seconds = round === 0 ? stage.warmUpSeconds : stage.seconds;
     const [first = ""] = group;
-    if (applicationParts.has(first) && measureApplication !== null)
-      return { application: await measureApplication(first, round, seconds) };
+    const measurePart = first === "sqlite-orm" ? measureWithOrm : measureApplication;
+    if (applicationParts.has(first) && measurePart !== null)
+      return { application: await measurePart(first, round, seconds) };
     const chosen = group.flatMap((part) => subjects[part] ?? []);
     const transact = (load = stage.load): Promise<Measurement[]> => {
       const requests = chosen.map((subject): LoadRequest => ({

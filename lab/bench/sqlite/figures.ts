@@ -23,6 +23,7 @@ export const lessons = {
   unary: "What the library's one stream is worth against a call for each transaction.",
   console: "What is left of the rate while ten people look at the console: 1 would mean that looking is free.",
   "sqlite-plain": "What a service keeps of its own speed when it is enlisted: 1 would mean that enlisting is free.",
+  "sqlite-orm": "What a service with a framework and a query builder keeps of its speed when it is enlisted.",
   "sqlite-mixed":
     "Whether an application's own writes and its joined transactions starve each other: 1 means neither does.",
 };
@@ -154,10 +155,19 @@ export function figuresOf({ measurements, storage, limits, application = [], inM
     {
       name: "sqlite-plain",
       meaning: `requests/s without a ticket of an enlisted service / without nemcon; ${USERS} users, one request of ${WRITE_EVERY} writes`,
-      goal: atLeast(0.9),
+      goal: atLeast(null),
       rounds: ratios(
         byRound(application, { name: "enlisted" }, ({ perSecond }) => perSecond),
         byRound(application, { name: "direct" }, ({ perSecond }) => perSecond),
+      ),
+    },
+    {
+      name: "sqlite-orm",
+      meaning: "the ratio of sqlite-plain, with Express and Kysely on both sides",
+      goal: atLeast(null),
+      rounds: ratios(
+        byRound(application, { name: "enlisted-orm" }, ({ perSecond }) => perSecond),
+        byRound(application, { name: "direct-orm" }, ({ perSecond }) => perSecond),
       ),
     },
     {

@@ -107,7 +107,7 @@ export interface MachineLimits {
 
 /** One kind of request to a service on SQLite (application/). */
 export interface ApplicationMeasurement extends AnswerCheck {
-  readonly name: "direct" | "enlisted" | "mixed-plain" | "mixed-joined";
+  readonly name: "direct" | "enlisted" | "direct-orm" | "enlisted-orm" | "mixed-plain" | "mixed-joined";
   readonly round: number;
   readonly perSecond: number;
   readonly succeededShare: number;

@@ -54,11 +54,13 @@ const groups: readonly (readonly string[])[] = [
   ["alone", "unsynced"],
   ["fresh"],
   ["sqlite-plain"],
+  ["sqlite-orm"],
   ["sqlite-mixed"],
 ];
 
 export const applicationParts: ReadonlyMap<string, string> = new Map([
   ["sqlite-plain", "requests without a ticket, with and without nemcon"],
+  ["sqlite-orm", "the same with Express and Kysely"],
   ["sqlite-mixed", "plain writes beside joined transactions"],
 ]);
 

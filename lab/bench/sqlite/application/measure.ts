@@ -1,4 +1,4 @@
-/** The parts `sqlite-plain` and `sqlite-mixed`: how an application's own requests fare beside nemcon. */
+/** The parts `sqlite-plain`, `sqlite-orm` and `sqlite-mixed`: how an application's own requests fare beside nemcon. */
 
 import { join } from "node:path";
 import Database from "better-sqlite3";
@@ -27,9 +27,11 @@ const MIXED_TIMES = 3;
 
 type MeasurePart = (part: string, round: number, seconds: number) => Promise<ApplicationMeasurement[]>;
 
-export async function startApplication(stage: Stage): Promise<MeasurePart> {
+/** @param hasOrm whether both services are written with Express and Kysely */
+export async function startApplication(stage: Stage, hasOrm: boolean): Promise<MeasurePart> {
+  const suffix = hasOrm ? "-orm" : "";
   const create = (name: string): string => {
-    const file = join(stage.directory, `${name}.db`);
+    const file = join(stage.directory, `${name}${suffix}.db`);
     new Database(file).exec(SCHEMA).close();
     return file;
   };
@@ -38,10 +40,10 @@ export async function startApplication(stage: Stage): Promise<MeasurePart> {
     return { name, file: plan.file, port };
   };
   const databases = { site: create("site"), ledger: create("ledger") };
-  const cluster = await BenchCluster.start(stage, { name: "application", databases });
+  const cluster = await BenchCluster.start(stage, { name: `application${suffix}`, databases });
   await cluster.reach();
-  const direct = await serve("direct", { file: create("direct"), coordinator: null });
-  const enlisted = await serve("enlisted", { file: databases.site, coordinator: cluster.address });
+  const direct = await serve(`direct${suffix}`, { file: create("direct"), coordinator: null, hasOrm });
+  const enlisted = await serve(`enlisted${suffix}`, { file: databases.site, coordinator: cluster.address, hasOrm });
   return (part, round, seconds) =>
     part === "sqlite-mixed"
       ? measureMixed(enlisted, cluster.address, round, MIXED_TIMES * seconds)

@@ -1,17 +1,19 @@
 /** A service on SQLite in a process of its own, with or without nemcon. Its only table has posts. */
 
 import { once } from "node:events";
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import Database from "better-sqlite3";
 import { connect } from "../../../../client/index.ts";
 import { enlistSqlite } from "../../../../orm/index.ts";
 import type { Methods } from "../../processes/calls.ts";
+import { ormListener } from "./with-orm.ts";
 
 export interface PostServicePlan {
   readonly file: string;
   /** null: the service runs without nemcon. */
   readonly coordinator: string | null;
+  readonly hasOrm: boolean;
 }
 
 type Query = (sql: string, values: readonly (string | number)[]) => Promise<unknown[]>;
@@ -36,23 +38,26 @@ async function answer(query: Query, { method, url = "" }: IncomingMessage): Prom
 }
 
 /** @returns the port */
-async function serve({ file, coordinator }: PostServicePlan): Promise<number> {
+async function serve({ file, coordinator, hasOrm }: PostServicePlan): Promise<number> {
   const open = (): Database.Database => new Database(file);
   const service =
     coordinator === null ? null : enlistSqlite({ client: connect(coordinator), participant: "site", open });
+  const server = createServer(hasOrm ? ormListener(service, open, BODY) : bareListener(service, open));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+function bareListener(service: ReturnType<typeof enlistSqlite> | null, open: () => Database.Database): RequestListener {
   const query = service?.query ?? directQuery(open());
   const handle = (request: IncomingMessage, response: ServerResponse): Promise<unknown> =>
     answer(query, request).then(
       (rows) => response.end(`${JSON.stringify(rows)}\n`),
       () => response.writeHead(500, { "Content-Length": 3 }).end("[]\n"),
     );
-  const server = createServer((request, response) =>
+  return (request, response) =>
     service === null
       ? void handle(request, response)
-      : service.middleware(request, response, () => handle(request, response)),
-  );
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return (server.address() as AddressInfo).port;
+      : service.middleware(request, response, () => handle(request, response));
 }
 
 export const methods: Methods = { serve };

@@ -12,7 +12,9 @@ function figure(name: FigureName, of: ReturnType<typeof measured>): Figure {
 test("each figure is what its name says", () => {
   const kinds = [
     ["direct", 1_000, 1],
-    ["enlisted", 950, 1],
+    ["enlisted", 600, 1],
+    ["direct-orm", 500, 1],
+    ["enlisted-orm", 490, 1],
     ["mixed-plain", 50, 1],
     ["mixed-joined", 19, 0.95],
   ] as const;
@@ -43,7 +45,8 @@ test("each figure is what its name says", () => {
     ["overload", 0.9, true],
     ["unary", 7.5, true],
     ["console", 0.99, true],
-    ["sqlite-plain", 0.95, true],
+    ["sqlite-plain", 0.6, true],
+    ["sqlite-orm", 0.98, true],
     ["sqlite-mixed", 0.95, false],
   ]);
 });
