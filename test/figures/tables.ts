@@ -12,6 +12,7 @@ import { median, ranged, type PrintedTable } from "../../lab/bench/report/tables
 import type { ShopResults } from "../../lab/bench/shop/figures.ts";
 import { shopOutline } from "../../lab/bench/shop/tables.ts";
 import { sqliteOutline } from "../../lab/bench/sqlite/tables.ts";
+import { tpccReporter, type TpccResults } from "../../lab/bench/tpcc/figures.ts";
 import { labelOf, spreadText, type ComparedResult, type DistanceRun } from "../../lab/compare/index.ts";
 
 export const RUNS: Record<keyof Reports, string> = {
@@ -20,6 +21,8 @@ export const RUNS: Record<keyof Reports, string> = {
   events: "nemcon bench --events --rows 10000 --rounds 3",
   postgres: "test/jta/run.ts 3",
   sqlite: "nemcon bench --rounds 3",
+  application: "nemcon bench --only sqlite-plain,sqlite-orm,sqlite-mixed --rounds 3",
+  tpcc: "nemcon bench --tpcc",
   pair: "nemcon bench --replicas --only serve,databases --rounds 3",
   replicas: "nemcon bench --replicas --only rate,coordinators,takeover --rounds 3 --keys 100000",
   log: "nemcon bench --replicas --only log --transactions 200000",
@@ -42,6 +45,8 @@ export interface Reports {
   events: Run & Parameters<typeof eventReporter.outline>[0];
   postgres: Run<PostgresResults> & { managers: Rate[] };
   sqlite: Run & Parameters<typeof sqliteOutline>[0];
+  application: Run;
+  tpcc: Run<TpccResults>;
   pair: Run<ReplicaResults>;
   replicas: Run<ReplicaResults>;
   log: Run<ReplicaResults>;
@@ -49,11 +54,12 @@ export interface Reports {
   regions: { simulated: DistanceRun[] };
 }
 
-/** Replaces the text between `<!-- figures: NAME -->` and `<!-- end -->`. */
-export function withBlocks(page: string, blocks: Record<string, string>): string {
+/** Replaces the text between `<!-- figures: NAME -->` and `<!-- end -->`. @param isPartial whether other blocks keep their text */
+export function withBlocks(page: string, blocks: Record<string, string>, isPartial = false): string {
   return page.replaceAll(
     /(<!-- figures: (\S+) -->)[^]*?(<!-- end -->)/g,
-    (_, start: string, name: string, end: string) => {
+    (whole, start: string, name: string, end: string) => {
+      if (isPartial && !(name in blocks)) return whole;
       if (!(name in blocks)) throw new Error(`There are no figures named ${name}.`);
       return [start, blocks[name], end].join("\n\n");
     },
@@ -161,7 +167,7 @@ function regionsTable({ simulated }: Reports["regions"]): string {
   return markdown({ head: ["databases", ...new Set(simulated.map(({ protocol }) => protocol))], rows });
 }
 
-function headlineTable({ production, postgres, sqlite }: Reports): string {
+function headlineTable({ production, postgres, tpcc }: Reports): string {
   const orders = (situation: string, way: string) =>
     production.measurements.filter((each) => each.situation === situation && each.way === way);
   const rates = (situation: string) => [
@@ -172,10 +178,7 @@ function headlineTable({ production, postgres, sqlite }: Reports): string {
     `${rateOf(roundsOf(postgres, "convoys", inFlight))}/s`,
     `${rateOf(roundsOf(postgres, "narayana", inFlight))}/s by Narayana`,
   ];
-  const streamed = sqlite.measurements.filter(
-    ({ system, way, keys, concurrency }) =>
-      system === "2pc" && way === "library" && keys === "ascending" && concurrency === 64,
-  );
+  const tpccRate = (part: string) => `${rateOf(tpcc.measurements.filter((each) => each.part === part))}/s`;
   const rows = [
     ["two services, 32 orders in flight", ...rates("random")],
     ["… all on one row, with a network", ...rates("hot")],
@@ -186,9 +189,28 @@ function headlineTable({ production, postgres, sqlite }: Reports): string {
     ],
     ["SQL for two PostgreSQL servers, 1 in flight", ...transfers(1)],
     ["… 32 in flight", ...transfers(32)],
-    ["SQL for three SQLite files, 64 in flight", `${rateOf(streamed)}/s`, ""],
+    [
+      "derived from TPC-C, two SQLite files, as functions",
+      tpccRate("functions"),
+      `${tpccRate("plain")} by better-sqlite3, not atomic`,
+    ],
+    ["… statement by statement", tpccRate("statements"), `${tpccRate("postgres")} by nemcon on PostgreSQL`],
   ];
   return markdown({ head: ["two-phase commit", `nemcon ${production.nemcon}`, "for comparison"], rows });
+}
+
+/** The blocks that need only the run of the same name. */
+export const SINGLE_BLOCKS = {
+  tpcc: ({ tpcc }: Reports) => [sectionOf(tpccReporter.outline(tpcc)), figuresOf(tpcc)],
+  application: ({ application }: Reports) => [figuresOf(application, /^sqlite-/)],
+};
+
+/** Each block states its own origin, since the rest of its page may be of another release. */
+export function singleBlocksOf(reports: Reports): Record<string, string> {
+  const names = Object.keys(reports) as (keyof typeof SINGLE_BLOCKS)[];
+  const textOf = (name: (typeof names)[number]) =>
+    [...SINGLE_BLOCKS[name](reports), `These figures are of ${originOf([reports[name]])}.`].join("\n\n");
+  return Object.fromEntries(names.map((name) => [name, textOf(name)]));
 }
 
 export function blocksOf(reports: Reports): Record<string, string> {
@@ -212,7 +234,8 @@ export function blocksOf(reports: Reports): Record<string, string> {
     takeover: [sectionOf(replicasOutline(replicas), "Takeover")],
     log: [sectionOf(replicasOutline(log), "The log's size")],
     sqlite: [sectionOf(sqliteOutline(sqlite))],
-    application: [figuresOf(sqlite, /^sqlite-/)],
+    application: SINGLE_BLOCKS.application(reports),
+    tpcc: SINGLE_BLOCKS.tpcc(reports),
     console: [figuresOf(sqlite, /^console/)],
     faults: [faultsTable(faults)],
     regions: [regionsTable(regions)],

@@ -9,6 +9,7 @@ test("only the text between the marks changes, and an unknown name is refused", 
   const page = (text: string) => `before\n<!-- figures: a -->\n\n${text}\n\n<!-- end -->\nafter`;
   expect(withBlocks(page("old") + page(""), { a: "$1" })).toBe(page("$1") + page("$1"));
   expect(() => withBlocks(page("old"), {})).toThrow("no figures named a");
+  expect(withBlocks(page("old"), {}, true)).toBe(page("old"));
 });
 
 test("runs of two releases or machines, and broken runs, are refused", () => {

@@ -73,7 +73,7 @@ export function workOf(visit: TpccVisit, remote: readonly string[]): Work {
       return orderStatus(visit);
     case "delivery":
       return delivery(visit.w, visit.carrier);
-    case "stock-level":
+    default:
       return stockLevel(visit, visit.threshold);
   }
 }
