@@ -41,7 +41,7 @@ const nearestToOrm = {
   "orm/enlist/calls/": unit("calls"),
   "orm/enlist/scope/admission": served("load"),
   "orm/enlist/scope/places": served("load"),
-  "orm/enlist/gate/": unit("gate"),
+  "orm/enlist/gate/": unit("gate", "single-runs"),
   "orm/enlist/routes/mysql/meaning": unit("texts"),
   "orm/enlist/routes/mysql/": served("mysql"),
   "orm/enlist/routes/postgres/taken-settings": served("tenants"),
