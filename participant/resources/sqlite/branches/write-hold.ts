@@ -58,16 +58,15 @@ export class WriteHold {
   resume(): void {
     const isWanted = performance.now() < this.wantedUntilMs;
     this.budget.noteUse(isWanted);
-    if (isWanted && !this.budget.isSpent) this.lock();
-    else this.unlock();
+    if (!isWanted || this.budget.isSpent) this.unlock();
+    else if (!this.lock()) this.retrySoon();
     if (isWanted) this.checkLater();
   }
 
   /** Takes the lock for work or a write that is about to come. @returns false: another program has it */
   reserve(): boolean {
-    this.lock();
     this.checkLater();
-    return this.connection.inTransaction;
+    return this.lock();
   }
 
   close(): void {
@@ -84,23 +83,31 @@ export class WriteHold {
     }
   }
 
-  private lock(): void {
+  private lock(): boolean {
     try {
       if (!this.connection.inTransaction) this.begin.run();
     } catch {
       // Another program was faster. Any other trouble is reported by the journal's next write.
       this.budget.noteWriter();
     }
+    return this.connection.inTransaction;
   }
 
   private unlock(): void {
     if (this.connection.inTransaction) this.rollback.run();
   }
 
-  private checkLater(): void {
+  /** A writer has slipped in, and those behind it would meet the guards too. */
+  private retrySoon(): void {
+    clearTimeout(this.timer);
+    this.timer = undefined;
+    this.checkLater(1);
+  }
+
+  private checkLater(delayMs = CHECK_MS): void {
     this.timer ??= setTimeout(() => {
       this.timer = undefined;
       this.resume();
-    }, CHECK_MS).unref();
+    }, delayMs).unref();
   }
 }

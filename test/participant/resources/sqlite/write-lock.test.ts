@@ -152,6 +152,18 @@ describe("the participant keeps the lock", () => {
     expect([submit(), isHeld()]).toEqual(["yes", true]);
   });
 
+  test("again as soon as a writer that has slipped in is done", () => {
+    const { other, resource, journal, vote, isHeld } = open();
+    vote(1);
+    resource.guard.beginAtOnce();
+    journal.database.exec("COMMIT");
+    other.exec("BEGIN IMMEDIATE");
+    resource.guard.unlocked();
+    other.exec("COMMIT");
+    pass(1);
+    expect(isHeld()).toBe(true);
+  });
+
   test("until it stops", () => {
     const { vote, resource, isHeld } = open();
     vote(1);
