@@ -35,7 +35,7 @@ import { attempt, attemptInGroup, type BranchSoFar, type Done, type Failed } fro
 import { attemptWithSavepoints, hasSavepoints, passed } from "../prepare/savepoints.ts";
 import { locksOfFailure, obstacleBehind, obstacleOf, type Obstacle } from "../prepare/verdict.ts";
 import { newBranch, type SqliteBranch } from "../rows/branch.ts";
-import { forUpdate, ownTableLock, type Lock } from "../rows/locks.ts";
+import { ownTableLock, type Lock } from "../rows/locks.ts";
 import { ReadSet } from "../rows/read-set.ts";
 import { locksOfUpdate, packRedo, packUpdate, unpackRedo, type KeyMark } from "../rows/redo.ts";
 import type { Image, RowUpdate } from "../rows/rows.ts";
@@ -492,20 +492,10 @@ export class Executor {
   }
 }
 
-/**
- * Where a statement reads for an update, the call locks what it looked at as if it wrote it. Of an operation with several
- * statements only the last one's result is returned.
- */
-function asAsked<T extends Done | Failed>(outcome: T, operations: readonly DatabaseOperation[]): T {
-  if (!outcome.ok) return outcome;
-  const { locks, results, isForUpdate }: Done = outcome;
-  const hasParts = operations.some(isPart);
-  if (!isForUpdate && !hasParts) return outcome;
-  return {
-    ...outcome,
-    locks: isForUpdate ? forUpdate(locks) : locks,
-    results: hasParts ? results.filter((_, at) => !isPart(operations[at])) : results,
-  };
+/** Of an operation with several statements only the last one's result is returned. */
+function asAsked(outcome: Done | Failed, operations: readonly DatabaseOperation[]): Done | Failed {
+  if (!outcome.ok || !operations.some(isPart)) return outcome;
+  return { ...outcome, results: outcome.results.filter((_, at) => !isPart(operations[at])) };
 }
 
 /** The locks whose subjects have to be compared at the vote. The vote itself tries a branch's final changes out. */

@@ -6,7 +6,7 @@ import { Refusal, refused } from "../../../sql/refusal.ts";
 import { unmetBy, type ResultBudget } from "../../../sql/results.ts";
 import type { DatabaseOperation, FunctionOperation } from "../../../tables/index.ts";
 import type { Savepoint } from "../rows/branch.ts";
-import type { Lock } from "../rows/locks.ts";
+import { forUpdate, type Lock } from "../rows/locks.ts";
 import type { Changes, RowChange } from "../rows/redo.ts";
 import type { Rows } from "../rows/rows.ts";
 import { locksOfSearch, readColumn } from "../rows/search-locks.ts";
@@ -35,7 +35,7 @@ export interface Done {
   readonly lastChanges: number | null;
   /** A deferred foreign key that is broken as things stand, in words: no matter until the branch is prepared. null: none is. */
   readonly brokenKey: string | null;
-  /** Whether a statement read for an update: then what the call looked at is locked as if the call wrote it. */
+  /** Whether a statement read for an update: then what it searched is locked as if it wrote it. */
   readonly isForUpdate: boolean;
   /** The branch's savepoints from now on; absent: the call has no statement about them. */
   readonly savepoints?: readonly Savepoint[];
@@ -199,7 +199,7 @@ class Attempt {
     const analysis = analyst.analyse(operation.statement, statement);
     if (operation.forUpdate === true) this.isForUpdate = true;
     this.analyses.add(analysis);
-    this.search(statement, analysis, bound);
+    this.lock(this.search(statement, analysis, bound), operation.forUpdate);
     this.restoreState(statement, analysis);
     const result = analysis.isReadonly
       ? run(this.work, operation.statement, analysis, bound, this.budget)
@@ -212,24 +212,27 @@ class Attempt {
       : nativeResultOf(operation, result, analysis.columns, this.lastInsertRowid);
   }
 
-  /** Locks what the statement's text searches, and puts back the branch's own rows among those. */
-  private search({ verb, target }: Statement, analysis: Analysis, { values }: Bound): void {
+  /** What the statement's text searches. The branch's own rows among those are put back. */
+  private search({ verb, target }: Statement, analysis: Analysis, { values }: Bound): Search[] {
     const { earlier, work } = this;
     const read: ColumnReader = (search, column) => {
       earlier.putBack(earlier.foundBy([search]));
       return readColumn(work.rows, search, column);
     };
     const searches = searchesOf(analysis.searches, values, analysis.isReadonly ? read : undefined);
-    this.lock(searches);
     const inserted = verb === "insert" ? work.schema.tables.get(target ?? "") : undefined;
     earlier.putBack([
       ...earlier.foundBy(searches),
       ...(inserted === undefined ? [] : earlier.likelyFor(inserted, values)),
     ]);
+    return searches;
   }
 
-  private lock(searches: readonly Search[]): void {
-    for (const search of searches) this.looked.push(...locksOfSearch(this.committed, search));
+  private lock(searches: readonly Search[], isForUpdate = false): void {
+    for (const search of searches) {
+      const locks = locksOfSearch(this.committed, search);
+      this.looked.push(...(isForUpdate ? forUpdate(locks) : locks));
+    }
   }
 
   /** Makes the connection what the branch's own would be before this statement. */

@@ -23,7 +23,7 @@ import { checkForeignKeys } from "../rows/foreign-keys.ts";
 import { type ChangedRow, effectOf, locksOfPoint } from "../rows/footprint.ts";
 import { isShareable } from "../statements/group.ts";
 import { isSame, keysOf, rowidKey } from "../rows/keys.ts";
-import { type Lock, rowLock, valueLock } from "../rows/locks.ts";
+import { forUpdate, type Lock, rowLock, valueLock } from "../rows/locks.ts";
 import { searchesOfInsert } from "../rows/key-searches.ts";
 import { locksOfSearch } from "../rows/search-locks.ts";
 import { changedAt } from "../rows/redo.ts";
@@ -254,7 +254,10 @@ class PlannedAttempt {
       if (operation.forUpdate === true) isForUpdate = true;
       const known = this.planner.find(operation).ready;
       if (known === null) return null;
+      const first = this.looked.length;
       const result = this.operate(known, bind(operation, known.statement.tokens));
+      if (operation.forUpdate === true && known.plan.kind !== "insert")
+        this.looked.push(...forUpdate(this.looked.slice(first)));
       const detail = unmetBy(known.statement.verb, result.rowsAffected, operation);
       if (detail !== null)
         return {

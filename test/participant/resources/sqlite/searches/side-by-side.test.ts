@@ -131,6 +131,17 @@ test.each([
   }
 });
 
+test("forUpdate locks what its own statement reads, and neither parents nor the reads of other statements", () => {
+  const call = (number: number) => [
+    ...sql("SELECT * FROM person WHERE id = 1"),
+    ...sql(`SELECT * FROM sale WHERE id = ${number}`, "INSERT OR IGNORE INTO item (sale) VALUES (1)").map(
+      (operation) => ({ ...operation, forUpdate: true }),
+    ),
+  ];
+  expect([1, 2].map((number) => describeAnswer(bench.work(id(number), 1, call(number))))).toEqual(["ok", "ok"]);
+  expect(work(2, "SELECT * FROM sale WHERE id = 1")).toMatch(/^CONFLICT/);
+});
+
 test("a branch with very many changes locks their whole table", () => {
   work(1, `WITH n AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT ${MOST_SLICES + 1}) INSERT INTO audit SELECT 1 FROM n`);
   expect(work(2, "SELECT * FROM audit WHERE page = 2")).toMatch(/^CONFLICT/);
