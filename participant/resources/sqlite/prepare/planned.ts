@@ -30,6 +30,7 @@ import { changedAt } from "../rows/redo.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
 import { isKey, type NewValue, type Plan, planOf, type Source } from "../statements/plan.ts";
 import { type Operand, valueOf } from "../statements/comparisons.ts";
+import { conditionOn } from "../statements/conditions.ts";
 import { type Point, pointOf } from "../statements/point.ts";
 import { parseSavepoint } from "../statements/savepoint.ts";
 import { nativeResultOf } from "./run.ts";
@@ -308,8 +309,7 @@ class PlannedAttempt {
     if (plan.kind === "insert") return this.insert(plan, prepared, bound, columns);
     const { table } = plan;
     const point = pointOf(plan.pattern, bound);
-    // By its own key the row is known before it is read; by another one, any row that the branch changed could be it.
-    if (point === null || this.hasChanged(table, isRowKey(point) ? point.values : null)) throw beyond;
+    if (point === null || this.mayHaveChanged(point)) throw beyond;
     if (plan.kind === "select") {
       const rows = prepared.all(...bindings(bound));
       if (point.index === null || (rows.length > 0 && !plan.isAggregate && isRowKey(point)))
@@ -436,6 +436,15 @@ class PlannedAttempt {
     return lock;
   }
 
+  /** By its own key the row is known before it is read. By another key, any row that this call has changed could be it. */
+  private mayHaveChanged(point: Point): boolean {
+    const { table, index, values } = point;
+    if (index === null || isRowKey(point)) return this.hasChanged(table, values);
+    if (!this.hasChanged(table, null)) return false;
+    const conditions = index.columns.flatMap((column, at) => conditionOn(table, column, "=", values.slice(at, at + 1)));
+    return this.changes.length > 0 || this.earlier?.in(table).foundBy({ table, conditions }).length !== 0;
+  }
+
   /** Whether the branch changed this row of the table (null: any row of it), in this call or before. */
   private hasChanged(table: Table, key: RowKey | null): boolean {
     return this.changedIn(table)?.has(key) === true;
@@ -472,7 +481,7 @@ function sourced(sources: readonly Source[], bound: Bound, given: readonly SqlVa
 
 /** Whether the point's values are the row's own key. */
 function isRowKey({ table, index }: Point): boolean {
-  return index === null || (table.rowid === null && index.columns.every((at) => table.key.includes(at)));
+  return index === null || (table.rowid === null && index.columns.join() === table.key.join());
 }
 
 /** The row's columns; a table with generated ones is never planned, so that this is its image too. */

@@ -64,6 +64,9 @@ export class ChangeIndex {
   }
 }
 
+/** To compare so many rows costs less than to index them. */
+const FEW_ROWS = 2;
+
 interface ColumnIndex extends Pick<Condition, "column" | "collation"> {
   /** By `keyOf` of the column's value, before and after. */
   readonly rows: Map<string, Set<RowChange>>;
@@ -103,7 +106,7 @@ class TableChanges {
     let fewest: readonly Iterable<RowChange>[] = [this.byKey.values()];
     let count = this.size;
     for (const condition of search.conditions) {
-      if (condition.sign !== "=") continue;
+      if (condition.sign !== "=" || count <= FEW_ROWS) continue;
       const { rows } = this.indexFor(condition);
       const sets = [...keysIn(condition)].flatMap((key) => rows.get(key) ?? []);
       const size = sets.reduce((sum, set) => sum + set.size, 0);

@@ -7,10 +7,10 @@ import { type Lock, rowLock, tableLock, valueLock } from "./locks.ts";
 import type { Point } from "../statements/point.ts";
 import type { TouchedRow } from "./foreign-keys.ts";
 import type { RowChange } from "./redo.ts";
-import { equals, type FullRow, imageOf, type RowKey, rowKeyText, type Rows } from "./rows.ts";
+import { equals, type FullRow, imageOf, keyNames, type RowKey, rowKeyText, type Rows } from "./rows.ts";
 import type { Table, UniqueIndex } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import { PRESENT } from "./read-set.ts";
 
 export interface ChangedRow extends TouchedRow {
   readonly key: RowKey;
@@ -62,7 +62,7 @@ function signatureOf(table: Table): ReadonlyMap<string, string> {
 function addLocks(locks: Lock[], { table, key, before, after, looked }: ChangedRow, row: RowChange): void {
   const mode = after === null ? "free" : "own";
   locks.push(tableLock(table.id, "change", [{ table, row }]));
-  if (looked === undefined) locks.push(rowLock(table.id, rowKeyText(table, key), mode));
+  if (looked === undefined) locks.push(rowLock(table.id, rowKeyText(table, key), mode, row.before));
   else looked.mode = mode;
   for (const index of table.unique) addLocksOfIndex(locks, table, index, before, after);
 }
@@ -98,19 +98,29 @@ function indexKey(index: UniqueIndex, row: FullRow | null): string | null {
 /**
  * The locks of a look at one row by its key: the key itself, found or not, and the row that it leads to.
  *
- * @param rows a connection that sees what the statement saw
+ * @param rows the committed data
  */
 export function locksOfPoint(rows: Rows, point: Point): Lock[] {
   const { table, index, values } = point;
   if (index === null) return [rowLock(table.id, rowKeyText(table, values), "share")];
-  const locks = [valueLock(table.id, index.name, keysOf(values, index.collations), "share")];
-  const key = rowKeyBy(rows, table, index.columns, values);
-  return key === null ? locks : [...locks, rowLock(table.id, rowKeyText(table, key), "share")];
+  const key = rows.prepare(keyQueryOf(table, index)).get(...values);
+  const lock = valueLock(
+    table.id,
+    index.name,
+    keysOf(values, index.collations),
+    "share",
+    key === undefined ? null : PRESENT,
+  );
+  return key === undefined ? [lock] : [lock, rowLock(table.id, rowKeyText(table, key), "share")];
 }
 
-function rowKeyBy(rows: Rows, table: Table, columns: readonly number[], values: readonly SqlValue[]): RowKey | null {
-  const nameAt = (at: number): string => table.columns[at]?.name ?? "";
-  const wanted = table.rowid === null ? table.key.map(nameAt) : [table.rowid];
-  const sql = `SELECT ${wanted.map(quoteName).join(", ")} FROM main.${quoteName(table.name)} WHERE ${equals(columns.map(nameAt))}`;
-  return rows.prepare(sql).get(...values) ?? null;
+const keyQueries = new WeakMap<object, string>();
+
+function keyQueryOf(table: Table, index: NonNullable<Point["index"]>): string {
+  const known = keyQueries.get(index);
+  if (known !== undefined) return known;
+  const names = index.columns.map((at) => table.columns[at]?.name ?? "");
+  const sql = `SELECT ${keyNames(table).map(quoteName).join(", ")} FROM main.${quoteName(table.name)} WHERE ${equals(names)}`;
+  keyQueries.set(index, sql);
+  return sql;
 }

@@ -37,13 +37,22 @@ function changed(row: TouchedRow, columns: readonly number[]): boolean {
 
 /** The parent's own key values that a child's values find, by the parent's affinity and collation as SQLite compares. */
 function parentValues(rows: Rows, key: ForeignKey, parent: Table, values: readonly SqlValue[]): SqlValue[] | null {
+  return rows.prepare(parentQueryOf(key, parent)).get(...values) ?? null;
+}
+
+const parentQueries = new WeakMap<ForeignKey, string>();
+
+function parentQueryOf(key: ForeignKey, parent: Table): string {
+  const known = parentQueries.get(key);
+  if (known !== undefined) return known;
   const names = key.parentColumns.map((name) => parent.columns[columnAt(parent, name)]?.name ?? name);
   const equal = names.map((name, part) => {
     const collation = key.collations?.[part];
     return `${quoteName(name)} = ?${collation === undefined ? "" : ` COLLATE ${collation}`}`;
   });
   const sql = `SELECT ${names.map(quoteName).join(", ")} FROM main.${quoteName(parent.name)} WHERE ${equal.join(" AND ")} LIMIT 1`;
-  return rows.prepare(sql).get(...values) ?? null;
+  parentQueries.set(key, sql);
+  return sql;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { SequenceMap } from "../../../../runtime/packing/index.ts";
 import type { TransactionId } from "../../../../protocols/index.ts";
+import type { SqlValue } from "../../../../runtime/values/index.ts";
 import type { RowLock } from "../../../tables/index.ts";
 import { mayOverlap, type Slice } from "./slices.ts";
 
@@ -19,6 +20,8 @@ export interface Lock {
   readonly mode: Mode;
   /** What a table lock covers; absent: the whole table. The redo has none, so a restart widens the lock. */
   readonly slices?: Slice[] | undefined;
+  /** What the committed data has under a row's or a value's key, if that was read anyway (read-set.ts). */
+  readonly found?: readonly SqlValue[] | null | undefined;
 }
 
 export interface Clash {
@@ -34,13 +37,24 @@ export function tableLock(table: string, mode: "read" | "change", slices?: Slice
   return { resource: `table\0${table}`, mode, slices };
 }
 
-export function rowLock(table: string, key: string, mode: "share" | "own" | "free"): Mutable<Lock> {
-  return { resource: `row\0${table}\0${key}`, mode };
+export function rowLock(
+  table: string,
+  key: string,
+  mode: "share" | "own" | "free",
+  found?: Lock["found"],
+): Mutable<Lock> {
+  return { resource: `row\0${table}\0${key}`, mode, found };
 }
 
 /** @param key null: the whole index */
-export function valueLock(table: string, index: string, key: string | null, mode: "share" | "own" | "free"): Lock {
-  return { resource: `value\0${table}\0${index}\0${key ?? WHOLE}`, mode };
+export function valueLock(
+  table: string,
+  index: string,
+  key: string | null,
+  mode: "share" | "own" | "free",
+  found?: Lock["found"],
+): Lock {
+  return { resource: `value\0${table}\0${index}\0${key ?? WHOLE}`, mode, found };
 }
 
 /** A lock on a row of nemcon's own tables. */
@@ -57,10 +71,15 @@ interface LockSubject {
 
 /** @returns null for nemcon's own tables, and for a whole index, which only a write locks */
 export function subjectOf({ resource }: Lock): LockSubject | null {
-  const [kind, table = "", ...rest] = resource.split("\0");
-  if (kind === "own" || (kind === "value" && rest[1] === WHOLE)) return null;
-  const index = kind === "value" ? (rest.shift() ?? null) : null;
-  return { table, index, key: kind === "table" ? null : rest.join("\0") };
+  if (resource.startsWith("own")) return null;
+  const start = resource.indexOf("\0") + 1;
+  const end = resource.indexOf("\0", start);
+  if (end === -1) return { table: resource.slice(start), index: null, key: null };
+  const table = resource.slice(start, end);
+  if (resource.startsWith("row")) return { table, index: null, key: resource.slice(end + 1) };
+  const indexEnd = resource.indexOf("\0", end + 1);
+  const key = resource.slice(indexEnd + 1);
+  return key === WHOLE ? null : { table, index: resource.slice(end + 1, indexEnd), key };
 }
 
 /** The locks of a read that is followed by a write: nobody else can read so, or write, in between. */

@@ -22,9 +22,13 @@ export interface FileState {
   versionOf(table: string): string;
 }
 
+/** What the look-up of a unique value finds. */
+export const PRESENT: readonly SqlValue[] = [1n];
+
 interface Lookup {
   readonly sql: string;
-  readonly key: readonly SqlValue[];
+  /** As in its lock. */
+  readonly key: string;
   /** null: no row has the key. */
   readonly found: readonly SqlValue[] | null;
 }
@@ -42,7 +46,8 @@ export class ReadSet {
 
   /** @param file as the statements that take these locks have seen it */
   add(locks: readonly Lock[], file: FileState): void {
-    for (const lock of locks) {
+    // A row is locked as read before it is locked as changed, and the second lock brings its image.
+    for (const lock of locks.toReversed()) {
       const subject = lock.mode === "change" ? null : subjectOf(lock);
       const table = subject === null ? undefined : file.schema.tables.get(subject.table);
       if (subject === null || table === undefined) continue;
@@ -53,8 +58,7 @@ export class ReadSet {
           if (isParentIndex(key, table, index)) this.readsOf(key.child, file).isScanned = true;
       const reads = this.readsOf(table.id, file);
       if (reads.isScanned || reads.lookups.has(lock.resource)) continue;
-      const key = subject.key === null ? null : valuesOfKeys(subject.key);
-      const lookup = key === null ? null : lookUp(file.rows, queryOf(table, index), key);
+      const lookup = subject.key === null ? null : lookUp(file.rows, queryOf(table, index), subject.key, lock.found);
       if (lookup === null) reads.isScanned = true;
       else reads.lookups.set(lock.resource, lookup);
     }
@@ -83,9 +87,12 @@ export class ReadSet {
 }
 
 /** @returns null: SQLite can't answer, as after a migration */
-function lookUp(rows: Rows, sql: string, key: readonly SqlValue[]): Lookup | null {
+function lookUp(rows: Rows, sql: string, key: string, found?: Lookup["found"]): Lookup | null {
+  if (found !== undefined) return { sql, key, found };
+  const values = valuesOfKeys(key);
+  if (values === null) return null;
   try {
-    return { sql, key, found: rows.prepare(sql).get(...key) ?? null };
+    return { sql, key, found: rows.prepare(sql).get(...values) ?? null };
   } catch (error) {
     if (isUncomputable(error) || isUnreadable(error)) return null;
     throw error;

@@ -61,6 +61,9 @@ export function keysIn(condition: Condition): ReadonlySet<string> {
 function mayHold(condition: Condition, value: SqlValue): boolean {
   const { sign, values, collation } = condition;
   if (value === null) return false;
+  const [first] = values;
+  if (sign === "=" && values.length === 1 && typeof first === "bigint" && typeof value === "bigint")
+    return first === value;
   if (sign === "=") return keysIn(condition).has(keyOf(value, collation));
   // The order of other collations is left to SQLite.
   if (collation !== "BINARY" && typeof value === "string") return true;
