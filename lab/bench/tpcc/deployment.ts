@@ -30,7 +30,8 @@ export async function deploy(
   scripts: readonly (readonly string[])[],
   postgres: BenchDatabases | null,
 ): Promise<TpccDeployment> {
-  const client = stage.processes.worker(`terminals-${way}`, "tpcc");
+  // Each way needs a client process of its own. The report shows the profile of `stage.load` as that of the client.
+  const client = stage.only.size === 1 ? stage.load : stage.processes.worker(`terminals-${way}`, "tpcc");
   const sites = await Promise.all(
     scripts.map(async (script, at) =>
       postgres === null
