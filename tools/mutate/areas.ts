@@ -230,6 +230,23 @@ export const areas: Readonly<Record<string, Area>> = {
     ].map((file) => `${resources}/sqlite/${file}.ts`),
     tests: ["searches", "slices", "side-by-side"].flatMap((name) => pure(`searches/${name}`, "sqlite")),
   },
+  "sqlite-votes": {
+    sources: [
+      "rows/apply",
+      "rows/guards",
+      "statements/virtual-tables",
+      "prepare/earlier-rows",
+      "prepare/touched-rows",
+    ].map((file) => `${resources}/sqlite/${file}.ts`),
+    tests: [
+      "schemas/search-indexes",
+      "schemas/used-tables",
+      "schemas/outside",
+      "schemas/settings",
+      "searches/side-by-side",
+      "searches/earlier-rows",
+    ].flatMap((name) => pure(name, "sqlite")),
+  },
   external: {
     sources: ["participant/resources/external"],
     tests: [

@@ -42,7 +42,7 @@ export function randomSchema(dice: Dice): string {
     ${maybe("CREATE TRIGGER keep BEFORE DELETE ON c WHEN EXISTS (SELECT 1 FROM p WHERE a = OLD.a) BEGIN SELECT RAISE(ABORT, 'kept'); END;")}`;
 }
 
-export function randomWork(dice: Dice): RandomStatement {
+export function randomWork(dice: Dice, kind = dice.chance(0.35) ? "read" : "write"): RandomStatement {
   const parameters: SqlValue[] = [];
   const bound = (given: SqlValue) => {
     parameters.push(given);
@@ -88,8 +88,10 @@ export function randomWork(dice: Dice): RandomStatement {
       `SELECT id FROM ${table} x WHERE ${term()} AND NOT EXISTS (SELECT 1 FROM ${other} y WHERE ${term(side())}) ORDER BY id`,
     () => `SELECT id, n FROM ${table} WHERE ${term()} UNION SELECT id, n FROM ${other} WHERE ${term()} ORDER BY 1, 2`,
     () =>
-      `WITH p AS (SELECT id, up, b AS a, a AS b FROM c) SELECT * FROM p x JOIN main.p y ON ${link()} WHERE ${term("x.")} ORDER BY x.id, y.id`,
-    () => `SELECT json(a) FROM ${table} WHERE ${term()} ORDER BY id`,
+      `WITH p AS (SELECT id, id + 1 AS up FROM c) SELECT * FROM p x JOIN main.p y ON y.id = x.up WHERE x.id = ${key()}`,
+    () => `SELECT * FROM c x, v y WHERE x.id = ${key()} ORDER BY y.id`,
+    () => `SELECT * FROM ${table} WHERE ${unusual("")} ORDER BY id`,
+    () => `SELECT * FROM ${table} WHERE ${term()} AND ${term()} OR ${term()} ORDER BY id`,
   ];
   const writes = [
     () => `UPDATE ${table} SET ${dice.one(["a", "b"])} = ${value()} WHERE id = ${key()}`,
@@ -102,5 +104,21 @@ export function randomWork(dice: Dice): RandomStatement {
     () => `INSERT ${dice.one(["", "OR IGNORE", "OR REPLACE"])} INTO ${table} ${row()}`,
     () => `INSERT INTO ${table} ${row()} ON CONFLICT DO UPDATE SET n = n + 2 WHERE ${term()}`,
   ];
-  return { statement: dice.one(dice.chance(0.35) ? reads : writes)(), parameters };
+  return { statement: dice.one(kind === "read" ? reads : writes)(), parameters };
+}
+
+/** The calls of a branch whose locks are easily too narrow. */
+export function randomTrap(dice: Dice): RandomStatement[][] {
+  const key = 1 + dice.below(4);
+  const child = `UPDATE c SET up = ${key} WHERE id = ${1 + dice.below(4)}`;
+  const replace = `REPLACE INTO p (id) VALUES (${key})`;
+  const traps = [
+    [[child], [replace], ["SELECT * FROM c ORDER BY id"]],
+    [[replace]],
+    [[`UPDATE p SET b = ${key} WHERE id = 4`, "UPDATE p SET b = NULL WHERE id = 4"]],
+    // It fails on a row that does not meet its comparison.
+    [[`SELECT * FROM c WHERE json(iif(id = ${key} AND n = 0, '{', 1)) AND n < 0`]],
+  ];
+  if (dice.chance(0.3)) return dice.one(traps).map((call) => call.map((statement) => ({ statement, parameters: [] })));
+  return dice.chance(0.7) ? [[randomWork(dice, "read")]] : [[randomWork(dice)], [randomWork(dice)]];
 }

@@ -10,10 +10,12 @@ import { byTier, firstSeed } from "../../../../support/counts.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { Dice, type RandomStatement } from "../generate.ts";
 import { showResult } from "../plain.ts";
-import { AUTOMATIC, randomSchema, randomWork } from "./generate-searches.ts";
+import { AUTOMATIC, randomSchema, randomTrap, randomWork } from "./generate-searches.ts";
 
 const seeds = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 3, ci: 20, soak: 400 }));
-const STEPS = 150;
+const STEPS = 50;
+const DUELS = 14;
+const PROBES = 8;
 const FAILED = "failed";
 
 interface Open {
@@ -59,16 +61,45 @@ class History {
       if (open.get(transaction)!.redo !== null) this.end(transaction, dice.chance(0.7));
       else this.call(transaction, dice.chance(0.15));
     }
+    this.compareOrders();
+  }
+
+  /** One branch, and then one write after another that tries to get past its locks. The last comes from outside, or before a restart. */
+  duel(): void {
+    const { dice, open } = this;
+    for (const transaction of open.keys()) this.end(transaction, false);
+    const holder = id((this.last += 1));
+    for (const statements of randomTrap(dice)) this.call(holder, false, statements);
+    this.compareOrders();
+    for (let probes = 0; probes < PROBES; probes += 1) {
+      const probe = id((this.last += 1));
+      this.call(probe, false, [randomWork(dice, "write")]);
+      if (!open.has(probe)) continue;
+      this.compareOrders();
+      this.end(probe, false);
+    }
+    if (dice.chance(0.92)) this.writeOutside();
+    else {
+      this.call(holder, true, []);
+      for (let probes = 0; probes < PROBES; probes += 1)
+        this.call(id((this.last += 1)), true, [randomWork(dice, "write")]);
+      this.restart();
+    }
+    this.compareOrders();
+  }
+
+  private compareOrders(): void {
+    const { open } = this;
     const states = [[...open.values()], [...open.values()].toReversed()].map((order) =>
       this.serially(order, "ROLLBACK"),
     );
     expect(states[0]).toBe(states[1]);
   }
 
-  private call(transaction: string, votes: boolean): void {
+  private call(transaction: string, votes: boolean, given?: readonly RandomStatement[]): void {
     const { bench, dice } = this;
     const branch = this.open.get(transaction) ?? { calls: [], redo: null };
-    const drawn = Array.from({ length: dice.one([1, 1, 1, 2, 3]) }, () => randomWork(dice));
+    const drawn = given ?? Array.from({ length: dice.one([1, 1, 1, 2, 3]) }, () => randomWork(dice));
     const forUpdate = dice.chance(0.1);
     const operations = sql(...drawn.map(({ statement, parameters }) => [statement, parameters] as const)).map(
       (operation) => ({ ...operation, forUpdate }),
@@ -119,7 +150,7 @@ class History {
   /** The writer takes its turn: it waits until no branch is prepared. */
   private writeOutside(): void {
     for (const [transaction, { redo }] of this.open) if (redo !== null) this.end(transaction, true);
-    const { statement, parameters } = randomWork(this.dice);
+    const { statement, parameters } = randomWork(this.dice, "write");
     this.lines.push(`outside ${showResult([statement, parameters])}`);
     for (const db of [this.outside, this.model])
       try {
@@ -171,6 +202,7 @@ test(
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
       const history = new History(seed);
       try {
+        for (let duel = 0; duel < DUELS; duel += 1) history.duel();
         for (let step = 0; step < STEPS; step += 1) history.step();
         overlaps += history.overlaps;
       } catch (error) {
@@ -181,6 +213,6 @@ test(
         history.close();
       }
     }
-    expect(overlaps).toBeGreaterThan((seeds * STEPS) / 10);
+    expect(overlaps).toBeGreaterThan((seeds * DUELS * PROBES) / 4);
   },
 );

@@ -25,6 +25,7 @@ const db = new SqliteDatabase(":memory:")
   CREATE TABLE c (up INTEGER REFERENCES p, n INTEGER, word TEXT COLLATE NOCASE, g INTEGER AS (n)); CREATE INDEX ups ON c (up);
   CREATE TABLE w (x INTEGER, y TEXT REFERENCES p, z REFERENCES gone, PRIMARY KEY (x, y)) WITHOUT ROWID;
   CREATE TABLE u (id INTEGER PRIMARY KEY, a TEXT, b, UNIQUE (a COLLATE NOCASE), UNIQUE (id, b)); CREATE UNIQUE INDEX some ON u (b) WHERE b;
+  CREATE TABLE k (name TEXT UNIQUE); CREATE TABLE r (k TEXT REFERENCES k (name));
   CREATE VIEW v AS SELECT * FROM p; INSERT INTO p VALUES (1, 'a', 7), (2, 'b', 8), (3, 'c', 9); INSERT INTO c VALUES (1, 5, 'a');
   WITH n AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT 500) INSERT INTO c SELECT 2, 6, 'b' FROM n`);
 afterAll(() => void db.close());
@@ -56,6 +57,10 @@ test.each([
   ],
   ["SELECT * FROM p WHERE n IN (1, id) AND (n = 1) IS FALSE AND n + id = 1 AND n AND n BETWEEN 1 AND id", "p"],
   ["SELECT * FROM p WHERE n = 1 AND CASE WHEN 1 THEN 1 END AND id = 2", "p n=1"],
+  ["SELECT * FROM p WHERE id = 1 AND n = 1 OR n = 2", "p"],
+  ["SELECT * FROM p WHERE -n = 1 AND NOT n = 1 AND 1 + n = 2 AND n = -0x1", "p"],
+  ["SELECT * FROM c, p AS x WHERE 'x'.n = 1", "c; p"],
+  ["SELECT (SELECT 1 FROM c, (SELECT 2 AS id) s WHERE up = id) FROM p WHERE id = 1", "p id=1; c"],
   ["SELECT * FROM p WHERE n BETWEEN -1 AND 2 AND id = 2", "p n>=-1 n<=2 id=2"],
   ["SELECT n IS DISTINCT FROM 1 FROM p WHERE id = 1 ORDER BY (SELECT 1 FROM c WHERE up = p.id)", "p id=1; c"],
   ["SELECT * FROM p WHERE id = 1 AND EXISTS (SELECT 1 FROM c WHERE up = p.id)", "p id=1; c up=1"],
@@ -97,6 +102,7 @@ test.each([
   ["p BEGIN DELETE FROM c WHERE word = NEW.name AND up = NEW.name AND n = NEW.missing; END", "c"],
   ["p BEGIN SELECT 1 FROM c, p AS new WHERE up = new.id; END", "c; p"],
   ["p BEGIN SELECT 1 FROM c, p WHERE up = p.id; END", "c; p"],
+  ["p BEGIN SELECT 1 FROM c, p WHERE up = 1 AND p.n = c.n; END", "c up=1; p"],
   ["p BEGIN SELECT 1 FROM v; END", "unknown"],
   ["p WHEN (SELECT 1 FROM v) BEGIN SELECT 1; END", "unknown"],
   ["v BEGIN SELECT 1 FROM c; END", "unknown"],
@@ -110,6 +116,8 @@ test.each([
   ["p", [1n, "a"], [1n, "b"], "p name=b"],
   ["p", [1n, "a"], [1n, "a"], ""],
   ["p", [1n], [1n], "p"],
+  ["k", ["a"], null, "r k=a"],
+  ["r", null, ["a"], "k name=a"],
   ["p", [1n, "a"], null, "c up=1; w"],
   ["c", [1n], [2n], "p id=2"],
   ["c", [1n], [1n], ""],

@@ -1,0 +1,61 @@
+/** A statement notices each earlier row of its branch that it would notice on a plain connection, although only some are put back. */
+
+import SqliteDatabase from "better-sqlite3";
+import { afterAll, describe, expect, test } from "vitest";
+import { Bench, id, resultsOf, sql } from "../bench.ts";
+
+const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, u UNIQUE, n CHECK (1)); CREATE TABLE other (n);
+  CREATE TABLE c (g AS (n + 1) REFERENCES p, id INTEGER PRIMARY KEY, p INTEGER REFERENCES p ON DELETE CASCADE, n);
+  CREATE TABLE t (id INTEGER PRIMARY KEY, u UNIQUE CHECK (1)); CREATE TABLE w (k PRIMARY KEY CHECK (1)) WITHOUT ROWID;
+  CREATE TRIGGER sum AFTER UPDATE OF n ON c BEGIN UPDATE p SET n = n + 1 WHERE id = NEW.p; END;
+  CREATE TRIGGER anew AFTER DELETE ON w BEGIN DELETE FROM t WHERE id = 9; INSERT INTO t (u) VALUES ('x'); INSERT INTO t VALUES (9, 'y'); END;
+  INSERT INTO p VALUES (1, 'a', 0), (2, 'b', 0); INSERT INTO c VALUES (1, 1, NULL); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (9, 'c');`;
+const LOOKS = ["p", "c", "t", "w"].map((table) => `SELECT * FROM ${table}`);
+
+describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTriggers) => {
+  const bench = new Bench(SCHEMA, "cheapest", "refused", { recursiveTriggers });
+  const plain = new SqliteDatabase(":memory:").exec(`${SCHEMA} PRAGMA recursive_triggers = ${recursiveTriggers}`);
+  bench.run(id(9), sql("SELECT 1 FROM p, c, t, w, other"));
+  afterAll(() => [bench, plain].forEach((each) => void each.close()));
+
+  function onPlain(text: string) {
+    try {
+      const prepared = plain.prepare(text).safeIntegers();
+      return prepared.reader ? prepared.raw().all() : prepared.run().changes;
+    } catch {
+      return "failed";
+    }
+  }
+
+  function inBranch(text: string) {
+    const answer = bench.work(id(1), 1, sql(text));
+    const [result] = "result" in answer ? resultsOf(answer) : [];
+    return result === undefined ? "failed" : result.columns.length > 0 ? result.rows : result.rowsAffected;
+  }
+
+  test.each([
+    "INSERT INTO t VALUES (5, 'x'); INSERT INTO t VALUES (5, 'y'); INSERT INTO t VALUES (6, 'x'); INSERT OR IGNORE INTO t VALUES (7, 'x')",
+    "UPDATE t SET u = 'x' WHERE id = 1; UPDATE t SET u = 'a' WHERE id = 2; SELECT * FROM t WHERE id = 2",
+    "INSERT INTO t VALUES (20, 'x'); INSERT INTO t VALUES (15, 'y'); INSERT INTO t (u) VALUES ('z')",
+    "INSERT INTO t VALUES (20, 'x'), (15, 'y'); DELETE FROM t WHERE id = 20; INSERT INTO t (u) VALUES ('z')",
+    "DELETE FROM t WHERE id = 9; DELETE FROM t WHERE id = 2; INSERT INTO t (u) VALUES ('z')",
+    "INSERT INTO t VALUES (5, 'z'); DELETE FROM t WHERE id = 9; INSERT INTO t (u) VALUES ('w')",
+    "INSERT INTO t VALUES (5, 'z'); INSERT INTO w VALUES (1); INSERT INTO w VALUES (2); DELETE FROM w",
+    "INSERT INTO t VALUES (6, 'z'); REPLACE INTO t VALUES (3, 'c'), (NULL, 'w')",
+    "INSERT INTO t VALUES (5, 'x'); REPLACE INTO t VALUES (6, 'x'); REPLACE INTO t VALUES (7, 'a')",
+    "UPDATE t SET u = 'x' WHERE id = 1; REPLACE INTO t VALUES (7, 'a'); UPDATE t SET u = 'b2' WHERE id = 2; UPDATE t SET u = 'b' WHERE id = 2",
+    "INSERT INTO c VALUES (5, 2, NULL); REPLACE INTO p VALUES (2, 'x', 0)",
+    "INSERT INTO c VALUES (5, 2, NULL); DELETE FROM p WHERE id = 2; INSERT INTO c VALUES (6, 2, NULL)",
+    "UPDATE c SET p = 2; DELETE FROM p WHERE id = 1",
+    "INSERT INTO p VALUES (5, 'x', 7); INSERT INTO c VALUES (5, 5, NULL); UPDATE c SET n = 4 WHERE id = 5; UPDATE c SET n = 4 WHERE id = 5",
+  ])("%s", (script) => {
+    const texts = ["INSERT INTO other VALUES (1)", ...script.split("; "), ...LOOKS];
+    plain.exec("BEGIN");
+    try {
+      expect(texts.map(inBranch)).toEqual(texts.map(onPlain));
+    } finally {
+      plain.exec("ROLLBACK");
+      bench.abort(id(1));
+    }
+  });
+});
