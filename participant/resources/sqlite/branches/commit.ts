@@ -50,7 +50,7 @@ export class Commits {
         isSeen && !firesIndexTriggers(schema, branch.changes) ? null : misfitOf(this.journal, rows, schema, branch);
       // An index may refuse a row only because the row was computed from stale reads.
       const isDecided = isSeen || tried?.isOfIndex === false;
-      const stale = isDecided ? null : outsideMisfit(branch.reads?.findChange(this.file.stateAt(now)));
+      const stale = isDecided ? null : outsideMisfit(this.file.staleIn(branch, now));
       return { transaction, branch, misfit: stale ?? tried };
     });
     const refused = new Map<TransactionId, ResourceResult>();

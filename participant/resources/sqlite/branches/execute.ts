@@ -454,7 +454,7 @@ export class Executor {
     const hasCode = failed.code !== "" && isNative(this.workOf(call)?.operations ?? []);
     // A service expects to go on after SQLite's error, so its statement waits for those locks like any other.
     if (hasCode && writers !== null) return this.conflict(call, writers);
-    const usable = writers === null;
+    const usable = writers === null && failed.reason !== "CONFLICT";
     if (usable) {
       this.noteReads(branch, looked);
       branch.began = call.began;

@@ -2,6 +2,7 @@
 
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../../protocols/index.ts";
+import { MIGRATION_KEY } from "../migration/gate.ts";
 import type { SqliteResourceOptions } from "../options.ts";
 import type { SqliteBranch } from "../rows/branch.ts";
 import { adaptToSchema, locksUnder } from "../rows/follow.ts";
@@ -15,7 +16,7 @@ import { isUnreadable } from "../statements/failure.ts";
 import { readSchema, schemaVersion, type Schema } from "../statements/schema.ts";
 import type { OpenBranches } from "./open.ts";
 
-const COUNT = "SELECT value FROM main.nemcon_meta WHERE key = ?";
+const META_VALUE = "SELECT value FROM main.nemcon_meta WHERE key = ?";
 
 export class FileWatch {
   /** Changes whenever another program has written. */
@@ -24,6 +25,7 @@ export class FileWatch {
   private readonly journal: Database.Database;
   private readonly open: OpenBranches;
   applying: { readonly schema: Schema; readonly rows: Rows } | null = null;
+  private lastMigration = "";
   private latest: (FileState & { readonly outside: number }) | null = null;
 
   constructor(options: SqliteResourceOptions, open: OpenBranches) {
@@ -52,9 +54,9 @@ export class FileWatch {
     const versions = new Map<string, string>();
     const versionOf = (table: string): string => {
       // Without current triggers, any outside commit may have written to any table.
-      if (!isCounted || this.open.guards?.counts(table) !== true) return `commit ${outside}`;
+      if (!isCounted || !this.open.guards.counts(table)) return `commit ${outside}`;
       const version =
-        versions.get(table) ?? `schema ${schema.version} ${String(rows.prepare(COUNT).get(writeCountKey(table)))}`;
+        versions.get(table) ?? `schema ${schema.version} ${String(rows.prepare(META_VALUE).get(writeCountKey(table)))}`;
       versions.set(table, version);
       return version;
     };
@@ -65,6 +67,9 @@ export class FileWatch {
   /** Every branch's changes, locks and guards are those of the schema that is there: no list of values meets other columns. */
   private followSchema({ schema, rows }: { readonly schema: Schema; readonly rows: Rows }): void {
     this.open.settleUpdates();
+    const migration = String(rows.prepare(META_VALUE).get(MIGRATION_KEY));
+    const wasMigrated = migration !== this.lastMigration;
+    this.lastMigration = migration;
     const renumbering = new Renumbering(
       schema,
       rows,
@@ -76,6 +81,7 @@ export class FileWatch {
       branch.changes = adaptToSchema(isPrepared ? renumbering.follow(branch.made) : branch.made, schema, rows);
       const held = isPrepared ? this.open.lockTable.of(transaction) : [];
       this.open.lockTable.takeAnyway(transaction, renumbering.locksOfReads(branch.made, held));
+      branch.isOutdated ||= wasMigrated && !isPrepared;
       branch.isFollowing = true;
       this.open.highest.take(transaction, branch.changes);
       this.open.lockTable.takeAnyway(transaction, locksUnder(schema, rows, branch.changes));
@@ -95,7 +101,7 @@ export class FileWatch {
     for (const [transaction, branch] of Array.from(this.open.branches)) {
       const difference = this.difference(rows, schema, branch);
       if (branch.phase === "active" && branch.unreadable === null) {
-        const change = difference ?? branch.reads?.findChange(this.stateAt(now)) ?? null;
+        const change = difference ?? this.staleIn(branch, now);
         if (change === null) continue;
         this.open.turns.noteLoser(branch.began);
         this.open.overtake(transaction, `${whatIsWrong(transaction, branch, change)} Begin again.`);
@@ -106,6 +112,11 @@ export class FileWatch {
       const advice = branch.phase === "prepared" && branch.unreadable === null ? ` ${UNDO}` : "";
       this.alarm(transaction, branch, `${whatIsWrong(transaction, branch, difference)}${advice}`);
     }
+  }
+
+  /** @returns what the branch's work has relied on, and is no longer so; null: nothing */
+  staleIn({ isOutdated, reads }: SqliteBranch, outside: number): string | null {
+    return isOutdated ? "the schema was migrated" : (reads?.findChange(this.stateAt(outside)) ?? null);
   }
 
   private difference(rows: Rows, schema: Schema, branch: SqliteBranch): string | null {

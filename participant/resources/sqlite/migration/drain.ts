@@ -6,7 +6,7 @@ import type { TransactionId } from "../../../../protocols/index.ts";
 import { isEmpty, PreparedInJournal } from "../../../../runtime/journal/index.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { GUARDS } from "../rows/guard-triggers.ts";
-import { GATED_KEY } from "./gate.ts";
+import { GATED_KEY, MIGRATION_KEY } from "./gate.ts";
 import { isBusy, isLocked, MigrationLock, migrationPhase } from "./lock.ts";
 
 /** What keeps a migration from running. */
@@ -79,6 +79,8 @@ export class MigrationDrain {
   /** The triggers guard nothing now, and could block the tool's DROP COLUMN. The next branches bring them back. */
   private handOver(database: SqliteDatabase.Database): null {
     this.lock.announce("running");
+    if (hasGate(database))
+      database.prepare("REPLACE INTO main.nemcon_meta VALUES (?, hex(randomblob(8)))").run(MIGRATION_KEY);
     const triggers = database.prepare<[], string>(`SELECT name FROM main.sqlite_schema WHERE ${GUARDS}`).pluck().all();
     for (const name of triggers) database.exec(`DROP TRIGGER main.${quoteName(name)}`);
     return null;

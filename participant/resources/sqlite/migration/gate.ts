@@ -18,6 +18,9 @@ const NO: ResourceResult = { kind: "prepared", vote: "no", ...REFUSAL };
 /** The row of `nemcon_meta` with the last incarnation that had a gate. Releases before 0.21.0 ignore migrations. */
 export const GATED_KEY = "gated incarnation";
 
+/** The row of `nemcon_meta` that each migration changes. An open branch may have had no call while a short one ran. */
+export const MIGRATION_KEY = "last migration";
+
 export class MigrationGate {
   private readonly file: string;
   private readonly abandon: (transaction: TransactionId) => void;

@@ -47,6 +47,8 @@ export interface SqliteBranch {
   held: HeldKey | null;
   /** Tables were changed since it was prepared: others may have locks that it could not know of. */
   isFollowing: boolean;
+  /** A migration has run before its vote, so its rows have missed the new triggers, CHECKs and backfills. */
+  isOutdated: boolean;
   lastInsertRowid: bigint;
   /** How many rows its last INSERT, UPDATE or DELETE changed; null: it has run none. */
   lastChanges: number | null;
@@ -78,6 +80,7 @@ export function newBranch(): SqliteBranch {
     key: null,
     held: null,
     isFollowing: false,
+    isOutdated: false,
     lastInsertRowid: 0n,
     lastChanges: null,
     ignoresForeignKeys: false,

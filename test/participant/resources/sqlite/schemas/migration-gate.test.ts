@@ -2,6 +2,7 @@
 
 import { existsSync, realpathSync, writeFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { MIGRATION_KEY } from "../../../../../participant/resources/sqlite/migration/gate.ts";
 import { MigrationLock } from "../../../../../participant/resources/sqlite/migration/lock.ts";
 import { Bench, id, redoOf, sql, voteOf } from "../bench.ts";
 
@@ -30,6 +31,19 @@ describe.each(["refused", "detected"] as const)("with outside writes %s", (outsi
     bench.beforeVote = () => undefined;
     lock.release();
     expect(voteOf(bench.prepare(id(2), work))).toBe("yes");
+  });
+
+  test("an open branch that had no call during a migration begins again, and so does a vote that waited", () => {
+    const { bench } = open();
+    bench.work(id(1), 1, insert);
+    bench.beforeVote = () =>
+      bench.outside(
+        `REPLACE INTO nemcon_meta VALUES ('${MIGRATION_KEY}', 'new'); CREATE TRIGGER x AFTER INSERT ON t BEGIN SELECT 1; END`,
+      );
+    expect(voteOf(bench.prepare(id(2), update))).toBe("CONFLICT");
+    bench.beforeVote = () => undefined;
+    expect(voteOf(bench.prepare(id(1), null))).toBe("CONFLICT");
+    expect(voteOf(bench.prepare(id(3), insert))).toBe("yes");
   });
 
   test("prepared branches are adopted and commit, while new work is refused", () => {
