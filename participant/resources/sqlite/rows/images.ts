@@ -4,7 +4,8 @@ import { isSame } from "./keys.ts";
 import { changedAt, type Changes, type RowChange } from "./redo.ts";
 import { type Image, imageOf, type Rows, type RowUpdate } from "./rows.ts";
 import type { Schema, Table } from "../statements/schema.ts";
-import { isUncomputable } from "../statements/failure.ts";
+import { isError } from "../../../../runtime/errors/index.ts";
+import { codeOf, isUncomputable } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 
 /** The table of a change; the signature was checked before. */
@@ -64,19 +65,36 @@ function isAlike(a: RowUpdate, b: RowUpdate): boolean {
 function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonly RowChange[]): number {
   const names = rows.isBare ? null : markedNames(schema, changes);
   const before = names === null ? null : rows.sequences(schema);
-  let written = 0;
+  const old = moved.filter((change) => change.before !== null);
+  const updated = new Set<RowChange>();
+  let written = old.length;
+  // Deletes come first, since they free unique values.
+  for (const change of old.toSorted((a, b) => Number(a.after !== null) - Number(b.after !== null)))
+    if (tryUpdate(rows, tableOf(schema, change), change)) updated.add(change);
+    else rows.delete(tableOf(schema, change), change.key);
   for (const change of moved) {
-    if (change.before === null) continue;
-    rows.delete(tableOf(schema, change), change.key);
-    written += 1;
-  }
-  for (const change of moved) {
-    if (change.after === null) continue;
+    if (change.after === null || updated.has(change)) continue;
     const table = tableOf(schema, change);
     rows.insert(table, keyAfter(table, change), change.after);
     written += 1;
   }
   return names === null || before === null ? written : written + restoreMarks(rows, changes, names, before);
+}
+
+/** A search index should see an update as an update. @returns false: the row has to be deleted and inserted */
+function tryUpdate(rows: Rows, table: Table, { key, before, after }: RowChange): boolean {
+  const { indexing, stored } = table;
+  if (indexing === null || before === null || after === null) return false;
+  const columns = changedAt(before, after);
+  if (columns.length === 0 || indexing.unfollowed.some((at) => columns.includes(stored.indexOf(at)))) return false;
+  try {
+    rows.update([{ table, key, after, columns }]);
+    return true;
+  } catch (error) {
+    // Another row of the branch still has the value.
+    if (isError(error) && /^SQLITE_CONSTRAINT_(UNIQUE|PRIMARYKEY)$/.test(codeOf(error))) return false;
+    throw error;
+  }
 }
 
 /**

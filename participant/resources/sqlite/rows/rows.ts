@@ -3,7 +3,7 @@
 import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { keyOf, keysOf, rowidKey } from "./keys.ts";
-import type { Schema, Table } from "../statements/schema.ts";
+import { has, type Schema, type Table } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
 
@@ -82,6 +82,11 @@ export function equals(names: readonly string[]): string {
 /** In images, or in the key of a lock; what other generated columns hold need not be exact. */
 function isKept(table: Table, at: number): boolean {
   return table.columns[at]?.generated === false || table.unique.some((index) => index.columns.includes(at));
+}
+
+/** Overrides a table's own ON CONFLICT. Other tables get no clause, since it would override those of index triggers too. */
+function aborting(table: Table): string {
+  return has(table.tokens, "ON", "CONFLICT") ? "OR ABORT" : "";
 }
 
 export class Rows {
@@ -210,8 +215,8 @@ export class Rows {
     const row = `(${[...columns, ""].map(() => "?").join()})`;
     const sql =
       size === 1
-        ? `UPDATE main.${name} SET ${columns.map((column) => `${column} = ?`).join()} WHERE ${equals(keyNames(table))}`
-        : `UPDATE main.${name} SET ${columns.map((column, at) => `${column} = v.column${at + 1}`).join()} FROM (VALUES ${Array.from({ length: size }, () => row).join()}) AS v WHERE ${name}.${quoteName(table.rowid ?? "")} = v.column${columns.length + 1}`;
+        ? `UPDATE ${aborting(table)} main.${name} SET ${columns.map((column) => `${column} = ?`).join()} WHERE ${equals(keyNames(table))}`
+        : `UPDATE main.${name} SET ${columns.map((column, at) => `${column} = nemcon_new.column${at + 1}`).join()} FROM (VALUES ${Array.from({ length: size }, () => row).join()}) AS nemcon_new WHERE ${name}.${quoteName(table.rowid ?? "")} = nemcon_new.column${columns.length + 1}`;
     const update = this.prepare(sql);
     updates.set(which, update);
     return update;
@@ -221,8 +226,6 @@ export class Rows {
     const known = this.tables.get(table);
     if (known !== undefined) return known;
     const from = `main.${quoteName(this.prefix + table.name)}`;
-    // The clause overrides a table's ON CONFLICT, but would override those within index triggers too.
-    const insert = !this.isBare && table.indexing !== null ? "INSERT" : "INSERT OR ABORT";
     const where = `WHERE ${equals(keyNames(table))}`;
     const columns = table.columns.map((column) => quoteName(column.name)).join(", ");
     const names = table.stored.map((at) => table.columns[at]?.name ?? "");
@@ -231,7 +234,7 @@ export class Rows {
       read: this.prepare(`SELECT ${columns} FROM ${from} ${where}`),
       delete: this.later(`DELETE FROM ${from} ${where}`),
       insert: this.later(
-        `${insert} INTO ${from} (${all.map(quoteName).join(", ")}) VALUES (${all.map(() => "?").join(", ")})`,
+        `INSERT ${aborting(table)} INTO ${from} (${all.map(quoteName).join(", ")}) VALUES (${all.map(() => "?").join(", ")})`,
       ),
       updates: new Map(),
       reads: new Map(),

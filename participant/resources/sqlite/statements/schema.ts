@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import type Database from "better-sqlite3";
 import { isUncomputable } from "./failure.ts";
 import { listAt } from "../../../../runtime/sql/index.ts";
-import { type Token, isSymbol, isWord, namesIn, quoteName, sqlOf, tokensOf } from "../../../sql/tokens.ts";
+import { type Token, isSymbol, isWord, namesIn, quoteName, quoteText, sqlOf, tokensOf } from "../../../sql/tokens.ts";
 import { parseTrigger, type Trigger } from "./triggers.ts";
 import { type Indexing, indexingOf, mayStoreIn, parseVirtualTable, type VirtualTable } from "./virtual-tables.ts";
 
@@ -410,7 +410,8 @@ function readIndex(
 ): { index: UniqueIndex; custom: string | null } {
   const read = all<IndexColumnRow>(db, `PRAGMA main.index_xinfo(${quoteName(row.name)})`);
   const parts = read.filter((part) => part.key === 1);
-  const tokens = tokensOf(entries.find(({ type, name }) => type === "index" && name === row.name)?.sql ?? "");
+  const definition = entries.find(({ type, name }) => type === "index" && name === row.name)?.sql ?? "";
+  const tokens = withPlainStrings(tokensOf(definition), columns);
   const { items, end } = listAt(tokens, tokens.findIndex((token) => isSymbol(token, "(")) + 1);
   const named = namesIn([...items.flat(), ...tokens.slice(end)]);
   const isInput = ({ name }: Column, at: number): boolean =>
@@ -428,6 +429,15 @@ function readIndex(
       condition: row.partial === 1 ? `(${sqlOf(tokens.slice(end + 2))})` : "1",
     },
   };
+}
+
+/** In a stored schema, SQLite takes a double-quoted name that it can't resolve for a string. In a statement it does not. */
+function withPlainStrings(tokens: readonly Token[], columns: readonly Column[]): Token[] {
+  const names = new Set(["rowid", "_rowid_", "oid", ...columns.map(({ name }) => name.toLowerCase())]);
+  return tokens.map((token, at) => {
+    const isName = !token.text.startsWith('"') || names.has(token.value.toLowerCase()) || isSymbol(tokens[at + 1], "(");
+    return isName ? token : { ...token, text: quoteText(token.value) };
+  });
 }
 
 function readForeignKeys(db: Database.Database, id: string, name: string, columns: readonly Column[]): ForeignKey[] {

@@ -82,3 +82,30 @@ test("an index that lacks a row gives a no vote, until it is rebuilt", () => {
   bench.run(id(2), sql("DELETE FROM note"));
   expect(bench.rows("SELECT rowid FROM search('lamp')")).toEqual([]);
 });
+
+const SLUGS = `CREATE TABLE note (id INTEGER PRIMARY KEY, slug UNIQUE ON CONFLICT IGNORE, body);
+  CREATE VIRTUAL TABLE search USING fts5(body, tags); ${on("INSERT", ADD)} ${on("DELETE", "DELETE FROM search WHERE rowid = old.id;")}
+  INSERT INTO note VALUES (1, 'a', 'lamp'), (2, 'b', 'desk'); UPDATE search SET tags = 'red';`;
+
+test("a new unique value leaves the index alone, as it does in SQLite, even if a deleted row had it", () => {
+  const bench = openBench(SLUGS);
+  bench.run(
+    id(1),
+    sql("UPDATE note SET slug = 'c' WHERE id = 1", "DELETE FROM note WHERE id = 2", "UPDATE note SET slug = 'b'"),
+  );
+  expect(bench.rows("SELECT * FROM search")).toEqual([["lamp", "red"]]);
+});
+
+test("two indexed rows can swap their unique values", () => {
+  const bench = openBench(SLUGS);
+  bench.run(id(1), sql("UPDATE note SET slug = id", "UPDATE note SET slug = iif(id = 1, 'b', 'a')"));
+  expect(bench.rows("SELECT slug, search.body FROM note JOIN search ON search.rowid = id ORDER BY id").join()).toBe(
+    "b,lamp,a,desk",
+  );
+});
+
+test("a table's own ON CONFLICT does not hide that another program has taken a unique value", () => {
+  const bench = openBench(SLUGS);
+  bench.beforeVote = () => bench.outside("INSERT INTO note VALUES (9, 'c', '')");
+  expect(describeAnswer(bench.prepare(id(1), sql("INSERT INTO note VALUES (3, 'c', '')")))).toMatch(/^CONFLICT/);
+});

@@ -87,3 +87,22 @@ test("a word that SQLite reads as a value is no column, even if one has its name
     [null],
   ]);
 });
+
+test("a table may be named like the list of values with which its rows are written", () => {
+  const bench = openBench("CREATE TABLE v (column1); INSERT INTO v VALUES (1), (2)");
+  bench.run(id(1), sql("UPDATE v SET column1 = 0"));
+  expect(bench.rows("SELECT * FROM v").join()).toBe("0,0");
+});
+
+test("a unique index may have strings in double quotes, as other builds of SQLite allow", () => {
+  const bench = openBench(
+    `CREATE TABLE t (k, s); CREATE UNIQUE INDEX x ON t ("lower"(k), ifnull("s", '')) WHERE "t".s = 'on'`,
+  );
+  const db = new SqliteDatabase(bench.file).unsafeMode(true);
+  db.exec(
+    `PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = replace(sql, char(39), char(34)) WHERE name = 'x'`,
+  ).close();
+  bench.restart();
+  for (const number of [1, 2]) bench.run(id(number), sql("REPLACE INTO t VALUES ('a', 'on')"));
+  expect(bench.rows("SELECT rowid FROM t")).toEqual([[2n]]);
+});

@@ -115,10 +115,13 @@ export function randomTrap(dice: Dice): RandomStatement[][] {
   const traps = [
     [[child], [replace], ["SELECT * FROM c ORDER BY id"]],
     [[replace]],
+    [[`SELECT * FROM p LEFT JOIN c ON p.id = ${key} AND c.id = 1 ORDER BY p.id`]],
+    [["UPDATE p SET b = NULL WHERE id = 1"], ["UPDATE p SET a = 1, b = 1 WHERE id = 2"]],
+    [[`DELETE FROM c WHERE id = ${key}`], [`INSERT INTO c (id) VALUES (${key})`]],
     [[`UPDATE p SET b = ${key} WHERE id = 4`, "UPDATE p SET b = NULL WHERE id = 4"]],
     // It fails on a row that does not meet its comparison.
     [[`SELECT * FROM c WHERE json(iif(id = ${key} AND n = 0, '{', 1)) AND n < 0`]],
   ];
-  if (dice.chance(0.3)) return dice.one(traps).map((call) => call.map((statement) => ({ statement, parameters: [] })));
+  if (dice.chance(0.4)) return dice.one(traps).map((call) => call.map((statement) => ({ statement, parameters: [] })));
   return dice.chance(0.7) ? [[randomWork(dice, "read")]] : [[randomWork(dice)], [randomWork(dice)]];
 }
