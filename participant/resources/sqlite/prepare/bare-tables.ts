@@ -8,23 +8,28 @@ import type Database from "better-sqlite3";
 import { listAt } from "../../../../runtime/sql/index.ts";
 import { isSymbol, isWord, nameOf, quoteName, sqlOf, type Token, tokensOf } from "../../../sql/tokens.ts";
 import { BARE_PREFIX } from "../rows/rows.ts";
-import { entriesOf, type Schema } from "../statements/schema.ts";
+import { entriesOf, type Schema, type SchemaEntry } from "../statements/schema.ts";
 
 const AUTOMATIC_INDEX = "sqlite_autoindex_";
 
+const knownEntries = new WeakMap<Schema, readonly SchemaEntry[]>();
+
 /** Writes the definitions to `sqlite_schema`, in the transaction of `hideTriggers`. */
 export function addBareTables(db: Database.Database, schema: Schema): void {
-  const insert = db.prepare(
-    "INSERT INTO main.sqlite_schema (type, name, tbl_name, rootpage, sql) VALUES (?, ?, ?, ?, ?)",
-  );
-  for (const { type, name, tbl_name, rootpage, sql } of entriesOf(db)) {
-    if (type === "trigger" || schema.tables.get(tbl_name.toLowerCase())?.refusal !== null) continue;
-    const table = BARE_PREFIX + tbl_name;
-    if (sql === null)
-      insert.run(type, name.replace(AUTOMATIC_INDEX, AUTOMATIC_INDEX + BARE_PREFIX), table, rootpage, null);
-    else
-      insert.run(type, BARE_PREFIX + name, table, rootpage, bareDefinition(tokensOf(sql), BARE_PREFIX + name, table));
-  }
+  const isWritable = ({ type, tbl_name }: SchemaEntry): boolean =>
+    type !== "trigger" && schema.tables.get(tbl_name.toLowerCase())?.refusal === null;
+  const entries = knownEntries.get(schema) ?? entriesOf(db).filter(isWritable).map(bareEntry);
+  knownEntries.set(schema, entries);
+  const insert = db.prepare("INSERT INTO main.sqlite_schema VALUES (:type, :name, :tbl_name, :rootpage, :sql)");
+  for (const entry of entries) insert.run(entry);
+}
+
+function bareEntry(entry: SchemaEntry): SchemaEntry {
+  const table = BARE_PREFIX + entry.tbl_name;
+  if (entry.sql === null)
+    return { ...entry, tbl_name: table, name: entry.name.replace(AUTOMATIC_INDEX, AUTOMATIC_INDEX + BARE_PREFIX) };
+  const name = BARE_PREFIX + entry.name;
+  return { ...entry, tbl_name: table, name, sql: bareDefinition(tokensOf(entry.sql), name, table) };
 }
 
 function bareDefinition(tokens: readonly Token[], name: string, table: string): string {

@@ -23,6 +23,11 @@ export class ChangedKeys {
     this.highest = table.rowid === null ? null : (this.earlier?.highestInsert ?? null);
   }
 
+  /** Whether the running call has changed a row. */
+  get isInCall(): boolean {
+    return this.keys.size > 0;
+  }
+
   add({ key, after }: Change): void {
     const [first] = key;
     this.keys.add(rowKeyText(this.table, key));

@@ -14,6 +14,7 @@ import {
 } from "../../../../runtime/values/index.ts";
 import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
 import type { BranchSoFar, Done, Failed } from "./attempt.ts";
+import { asStored, beyond, checkImage, imageIn, keyIn, lasting, withSets } from "./planned-values.ts";
 import { ChangedKeys } from "./changed-keys.ts";
 import { unmetBy, sizeOf } from "../../../sql/results.ts";
 import { codeOf, failureOf } from "../statements/failure.ts";
@@ -24,19 +25,20 @@ import { type ChangedRow, effectOf, locksOfPoint } from "../rows/footprint.ts";
 import { isShareable } from "../statements/group.ts";
 import { isSame, keysOf, rowidKey } from "../rows/keys.ts";
 import { forUpdate, type Lock, rowLock, valueLock } from "../rows/locks.ts";
-import { searchesOfInsert } from "../rows/key-searches.ts";
+import { changesAny, equalIn, parentsOf, searchesOfInsert } from "../rows/key-searches.ts";
 import { locksOfSearch } from "../rows/search-locks.ts";
-import { changedAt } from "../rows/redo.ts";
+import { finds } from "../rows/slices.ts";
+import { changedAt, type RowChange } from "../rows/redo.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
-import { isKey, type NewValue, type Plan, planOf, type Source } from "../statements/plan.ts";
+import { isKey, type Plan, planOf, type Source } from "../statements/plan.ts";
 import { type Operand, valueOf } from "../statements/comparisons.ts";
-import { conditionOn } from "../statements/conditions.ts";
+import { conditionOn, type Search } from "../statements/conditions.ts";
 import { type Point, pointOf } from "../statements/point.ts";
 import { parseSavepoint } from "../statements/savepoint.ts";
 import { nativeResultOf } from "./run.ts";
 import { bindings, type ResultColumns } from "../statements/reads.ts";
 import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
-import type { Column, Schema, Table } from "../statements/schema.ts";
+import type { ForeignKey, Schema, Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import type { WorkConnection } from "./connection.ts";
@@ -68,8 +70,6 @@ interface Known {
 }
 
 const TEXTS_KEPT = 512;
-/** Longer values and rows are SQLite's to refuse. */
-const MOST_BYTES = 1024 * 1024;
 
 /** Plans by text, for one schema version. */
 export class Planner {
@@ -221,9 +221,6 @@ function updateByRowid(plan: Plan): UpdateByRowid | null {
 function isOfStatement(error: unknown): boolean {
   return error instanceof Refusal || (isError(error) && codeOf(error) !== "");
 }
-
-/** Thrown inside this file: this way does not reach so far. */
-const beyond = new Refusal("STATEMENT_FAILED", "to be tried out");
 
 class PlannedAttempt {
   private readonly planner: Planner;
@@ -403,7 +400,7 @@ class PlannedAttempt {
       if (isKey(table, index.columns)) continue;
       const isKept = before !== null && index.columns.every((at) => isSame(before[at] ?? null, after[at] ?? null));
       if (isKept) continue;
-      if (this.hasChanged(table, null)) throw beyond;
+      if (this.hasChanged(table, null) && this.ownRowsIn(equalIn(table, index, after)).length > 0) throw beyond;
       const values = index.columns.map((at) => after[at] ?? null);
       if (values.includes(null)) continue;
       const terms = index.columns.map(
@@ -417,15 +414,34 @@ class PlannedAttempt {
 
   /** @throws beyond where a parent is missing, or may be coming or going within this branch */
   private checkParents(changed: ChangedRow): void {
-    if (changed.table.foreignKeys.length === 0 || changed.after === null) return;
-    const { locks, violation } = checkForeignKeys(this.planner.rows, this.planner.schema, [changed]);
+    const { table, after } = changed;
+    if (table.foreignKeys.length === 0 || after === null) return;
+    const foreignKeys = table.foreignKeys.filter(
+      (key) => changesAny(changed, key.columns) && !this.hasOwnParent(key, after),
+    );
+    if (foreignKeys.length === 0) return;
+    const checked = { ...changed, table: { ...table, foreignKeys } };
+    const { locks, violation } = checkForeignKeys(this.planner.rows, this.planner.schema, [checked]);
     if (violation !== null) throw beyond;
-    if (locks.length === 0) return;
-    for (const { parent } of changed.table.foreignKeys) {
-      const table = this.planner.schema.tables.get(parent);
-      if (table !== undefined && this.hasChanged(table, null)) throw beyond;
-    }
     this.foreign.push(...locks);
+  }
+
+  /** Whether an earlier call has inserted the parent, and so has its lock. @throws beyond unless that or the committed data decides */
+  private hasOwnParent(key: ForeignKey, child: FullRow): boolean {
+    const parent = this.planner.schema.tables.get(key.parent);
+    if (parent === undefined || !this.hasChanged(parent, null)) return false;
+    return parentsOf(this.planner.schema, key, (column) => child.slice(column, column + 1)).some((search) => {
+      const [row] = this.ownRowsIn(search);
+      if (row === undefined) return false;
+      if (search.conditions.length < key.columns.length || !finds(search, { ...row, before: null })) throw beyond;
+      return !finds(search, { ...row, after: null });
+    });
+  }
+
+  /** The rows of earlier calls that the search finds. @throws beyond where this call has changed the table too */
+  private ownRowsIn(search: Search): readonly RowChange[] {
+    if (this.changedIn(search.table)?.isInCall === true) throw beyond;
+    return this.earlier?.in(search.table).foundBy(search) ?? [];
   }
 
   /** The row is locked before what it would become is known. */
@@ -442,7 +458,7 @@ class PlannedAttempt {
     if (index === null || isRowKey(point)) return this.hasChanged(table, values);
     if (!this.hasChanged(table, null)) return false;
     const conditions = index.columns.flatMap((column, at) => conditionOn(table, column, "=", values.slice(at, at + 1)));
-    return this.changes.length > 0 || this.earlier?.in(table).foundBy({ table, conditions }).length !== 0;
+    return this.ownRowsIn({ table, conditions }).length > 0;
   }
 
   /** Whether the branch changed this row of the table (null: any row of it), in this call or before. */
@@ -482,79 +498,4 @@ function sourced(sources: readonly Source[], bound: Bound, given: readonly SqlVa
 /** Whether the point's values are the row's own key. */
 function isRowKey({ table, index }: Point): boolean {
   return index === null || (table.rowid === null && index.columns.join() === table.key.join());
-}
-
-/** The row's columns; a table with generated ones is never planned, so that this is its image too. */
-function imageIn(table: Table, row: readonly SqlValue[]): FullRow {
-  const image = row.length === table.columns.length ? row : row.slice(0, table.columns.length);
-  checkImage(image);
-  return image;
-}
-
-function keyIn(table: Table, row: readonly SqlValue[]): RowKey {
-  if (table.rowid === null) return table.key.map((at) => row[at] ?? null);
-  return [row[table.rowidColumn ?? table.columns.length] ?? null];
-}
-
-/** Rows with text that may not be UTF-8, or too large, can't be planned: their statements are tried out. */
-function checkImage(image: FullRow): void {
-  let bytes = 0;
-  for (const value of image) {
-    if (typeof value === "string" && value.includes("\uFFFD")) throw beyond;
-    if (typeof value === "string" || value instanceof Uint8Array) bytes += value.length;
-  }
-  if (bytes > MOST_BYTES) throw beyond;
-}
-
-/** @param row what the planned SELECT found: columns, the rowid where it is none of them, the values that it computed */
-function withSets(
-  table: Table,
-  before: FullRow,
-  sets: readonly NewValue[],
-  row: readonly SqlValue[],
-  bound: Bound,
-): FullRow {
-  const after = [...before];
-  let computed = table.columns.length + (table.rowid !== null && table.rowidColumn === null ? 1 : 0);
-  for (const { column, operand } of sets) {
-    const value = operand === null ? row[computed++] : lasting(valueOf(operand, bound));
-    after[column] = asStored(table.columns[column], value ?? null);
-  }
-  checkImage(after);
-  return after;
-}
-
-/** What the work's bytes lend is not kept. */
-function lasting(value: SqlValue): SqlValue {
-  return value instanceof Uint8Array ? Buffer.from(value) : value;
-}
-
-function isOfType(value: SqlValue, strictType: string): boolean {
-  if (typeof value === "bigint") return strictType.startsWith("INT") || strictType === "REAL";
-  if (typeof value === "number") return strictType === "REAL";
-  return strictType === (typeof value === "string" ? "TEXT" : "BLOB");
-}
-
-/** What the column would hold, where that takes no conversion which is SQLite's to do. @throws beyond */
-function asStored(column: Column | undefined, value: SqlValue): SqlValue {
-  if (column === undefined) throw beyond;
-  const { affinity, strictType } = column;
-  if (value === null) {
-    if (column.notNull) throw beyond;
-    return null;
-  }
-  if (strictType !== null && !isOfType(value, strictType)) throw beyond;
-  if (value instanceof Uint8Array) return value;
-  if (typeof value === "bigint") {
-    if (affinity === "text") throw beyond;
-    return affinity === "real" ? Number(value) : value;
-  }
-  if (typeof value === "string") {
-    if (affinity !== "text" && affinity !== "blob") throw beyond;
-    return value;
-  }
-  if (Number.isNaN(value) || Object.is(value, -0) || affinity === "text") throw beyond;
-  // 5.0 becomes 5 there.
-  if ((affinity === "integer" || affinity === "numeric") && Number.isInteger(value)) throw beyond;
-  return value;
 }

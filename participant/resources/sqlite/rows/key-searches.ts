@@ -86,7 +86,7 @@ function childrenOf(
   return [{ table, conditions }];
 }
 
-function equalIn(table: Table, { columns, collations }: UniqueIndex, row: PartialRow): Search {
+export function equalIn(table: Table, { columns, collations }: UniqueIndex, row: PartialRow): Search {
   const conditions = columns.flatMap((column, part) => {
     const values = valuesAt(row, column);
     return values === undefined ? [] : conditionOn(table, column, "=", values, collations[part]);
