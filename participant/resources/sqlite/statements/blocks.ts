@@ -14,9 +14,12 @@ export interface RowSource {
   /** The condition of its join. */
   readonly on: readonly Nested[];
   readonly isLeftJoined: boolean;
+  /** If it is a subquery `SELECT * FROM …`: the first word of that block. */
+  readonly passesOn: Token | undefined;
 }
 
 export interface QueryBlock {
+  readonly firstWord: Token | undefined;
   readonly sources: readonly RowSource[];
   readonly where: readonly Nested[];
   /** The SELECT for each of whose rows this subquery runs; null: there is none, or its rows are not known here. */
@@ -24,6 +27,7 @@ export interface QueryBlock {
 }
 
 const AFTER_WHERE = ["GROUP", "HAVING", "ORDER", "LIMIT", "RETURNING"];
+const COMPOUNDS = ["UNION", "INTERSECT", "EXCEPT"];
 const UNKNOWN_JOINS = ["RIGHT", "FULL", "NATURAL", "USING"];
 
 /** @returns null: the statement may read tables in a way that these blocks would not show */
@@ -35,7 +39,7 @@ export function blocksOf(tokens: readonly Token[]): readonly QueryBlock[] | null
 }
 
 function readLevel(level: readonly Nested[], outer: QueryBlock | null, blocks: QueryBlock[]): boolean {
-  const isSeparator = (token: Token): boolean => isSymbol(token, ";") || isWord(token, "UNION", "INTERSECT", "EXCEPT");
+  const isSeparator = (token: Token): boolean => isSymbol(token, ";") || isWord(token, ...COMPOUNDS);
   return splitAt(level, isSeparator).every((stretch) => {
     const start = isWord(stretch[0], "UPDATE", "DELETE") ? 0 : stretch.findIndex((token) => isWord(token, "SELECT"));
     if (start === -1) return readGroups(stretch, outer, blocks);
@@ -62,7 +66,7 @@ function readBlock(level: readonly Nested[], outer: QueryBlock | null, blocks: Q
   const target = isWord(level[0], "UPDATE") ? level.slice(isWord(level[1], "OR") ? 3 : 1, next(0, "SET")) : [];
   const sources = [...sourcesOf(target), ...sourcesOf(joined)];
   if (!sources.every((source) => source !== null)) return false;
-  const block = { sources, where: level.slice(where + 1, end), outer };
+  const block = { firstWord: level[0], sources, where: level.slice(where + 1, end), outer };
   blocks.push(block);
   const conditions = sources.flatMap(({ on }) => on);
   const subqueries = joined.filter((token) => !conditions.includes(token) && isQuery(token));
@@ -101,5 +105,12 @@ function sourceOf(piece: readonly Nested[], isLeftJoined: boolean): RowSource | 
   const named = rest.slice(Number(isCall));
   const alias = named.length === 0 ? name : nameOf(named.at(-1));
   const isAliased = alias !== null && named.length === (isWord(named[0], "AS") ? 2 : 1);
-  return named.length === 0 || isAliased ? { name: isCall ? null : name, alias, on, isLeftJoined } : null;
+  return named.length === 0 || isAliased
+    ? { name: isCall ? null : name, alias, on, isLeftJoined, passesOn: wholeRowsIn(first?.inner) }
+    : null;
+}
+
+function wholeRowsIn(query: readonly Nested[] = []): Token | undefined {
+  const isWhole = isSymbol(query[1], "*") && isWord(query[2], "FROM");
+  return isWhole && !query.some((token) => isWord(token, ...COMPOUNDS)) ? query[0] : undefined;
 }

@@ -4,7 +4,7 @@
  */
 
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { namesIn, type Token } from "../../../sql/tokens.ts";
+import type { Token } from "../../../sql/tokens.ts";
 import { type QueryBlock, blocksOf, type RowSource } from "./blocks.ts";
 import { type ColumnName, type ColumnComparison, comparisonsIn, type Operand, type Sign } from "./comparisons.ts";
 import { affinityClassOf, collationAt, type Condition, conditionOn, rowidColumnOf, type Search } from "./conditions.ts";
@@ -32,8 +32,10 @@ export interface SearchPlans {
 
 /** @param fired the table of the trigger that has these tokens @returns null: any row of any table may be read */
 export function planSearches(tokens: readonly Token[], schema: Schema, fired?: Table): SearchPlans | null {
-  const blocks = namesIn(tokens).isDisjointFrom(schema.views) ? blocksOf(tokens) : null;
-  return blocks === null ? null : new SearchPlanner(tokens, schema, blocks, fired);
+  const blocks = blocksOf(tokens);
+  const isView = ({ name }: RowSource): boolean => schema.views.has(name ?? "");
+  if (blocks === null || blocks.some(({ sources }) => sources.some(isView))) return null;
+  return new SearchPlanner(tokens, schema, blocks, fired);
 }
 
 /** The searches of a trigger's WHEN, and those of its body. @returns null: they are not known */
@@ -48,6 +50,7 @@ class SearchPlanner implements SearchPlans {
   readonly plans: readonly SearchPlan[];
   readonly references: ColumnName[] = [];
   private readonly bySource = new Map<RowSource, SearchPlan>();
+  private readonly blocks: readonly QueryBlock[];
   private readonly fired: Table | undefined;
 
   constructor(tokens: readonly Token[], schema: Schema, blocks: readonly QueryBlock[], fired: Table | undefined) {
@@ -58,12 +61,24 @@ class SearchPlanner implements SearchPlans {
       if (table !== undefined) this.bySource.set(source, { table, terms: [], joins: [] });
     }
     this.plans = [...this.bySource.values()];
-    for (const block of blocks) {
-      for (const comparison of comparisonsIn(block.where, tokens)) this.add(comparison, block, block.sources);
-      // The ON of a left join keeps all rows of the other sources.
-      for (const source of block.sources)
-        for (const comparison of comparisonsIn(source.on, tokens))
-          this.add(comparison, block, source.isLeftJoined ? [source] : block.sources);
+    this.blocks = blocks;
+    for (const block of blocks) this.addBlock(block, tokens);
+  }
+
+  private addBlock(block: QueryBlock, tokens: readonly Token[]): void {
+    const required = new Set<SearchPlan | undefined>();
+    const addRequired = (comparison: ColumnComparison): void => {
+      this.add(comparison, block, block.sources);
+      const compared = this.columnAmong(block.sources, comparison.column);
+      if (compared !== null) required.add(compared.plan);
+    };
+    comparisonsIn(block.where, tokens).forEach(addRequired);
+    for (const source of block.sources.toReversed()) {
+      // The ON of a left join keeps all rows of the other sources, unless a later comparison drops those without a match.
+      const isOptional = source.isLeftJoined && !required.has(this.bySource.get(source));
+      for (const comparison of comparisonsIn(source.on, tokens))
+        if (isOptional) this.add(comparison, block, [source]);
+        else addRequired(comparison);
     }
   }
 
@@ -98,7 +113,17 @@ class SearchPlanner implements SearchPlans {
 
   private columnInScope({ sources, outer }: QueryBlock, name: ColumnName): PlannedColumn | null {
     const isHere = name.qualifier === null || sources.some(({ alias }) => alias === name.qualifier);
-    return isHere || outer === null ? this.columnAmong(sources, name) : this.columnInScope(outer, name);
+    if (!isHere && outer !== null) return this.columnInScope(outer, name);
+    return this.columnAmong(sources, name) ?? this.columnPassedOn(sources, name);
+  }
+
+  /** The rows of a subquery `SELECT * FROM …` are among those of its own search. Nothing outside narrows that search. */
+  private columnPassedOn(sources: readonly RowSource[], name: ColumnName): PlannedColumn | null {
+    const subquery = sources.find(({ alias }) => alias !== null && alias === name.qualifier);
+    const [source, other] = this.blocks.find(({ firstWord }) => firstWord === subquery?.passesOn)?.sources ?? [];
+    const plan = source === undefined || other !== undefined ? undefined : this.bySource.get(source);
+    const column = plan === undefined ? -1 : columnAt(plan.table, name.name);
+    return plan === undefined || column === -1 ? null : { plan, column };
   }
 }
 

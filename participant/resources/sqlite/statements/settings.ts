@@ -51,7 +51,7 @@ export function checkPragmas(
   const wanted = service.foreignKeys ? "on" : "off";
   if (service.foreignKeys ? checks : cascades)
     throw refused(
-      `The service's connection has foreign_keys ${wanted}, and its participant has not, so this statement could change other rows here. Start the participant with --foreign-keys ${wanted}, or change the pragma.`,
+      `The service's connection has foreign_keys ${wanted}, unlike its participant, so this statement could change other rows here. Start the participant with --foreign-keys ${wanted}, or change the pragma.`,
     );
 }
 
@@ -63,12 +63,12 @@ export function missingSettings(file: string, settings: SqliteSettings): string[
     const triggers = isSet(settings.recursiveTriggers) ? [] : recursiveTriggersIn(db, readSchema(db));
     if (triggers.length > 0)
       warnings.push(
-        `Set recursiveTriggers to what the application's connections have: --recursive-triggers off is SQLite's default. Without the setting, a branch fires these triggers from within themselves, or for rows that REPLACE deletes: ${listOf(triggers)}.`,
+        `Set the participant's recursiveTriggers to what the application's connections have: --recursive-triggers off is SQLite's default. Without the setting, a branch fires these triggers from within themselves, or for rows that REPLACE deletes: ${listOf(triggers)}.`,
       );
     const children = isSet(settings.foreignKeys) ? [] : db.prepare<[], string>(CASCADING).pluck().all();
     if (children.length > 0)
       warnings.push(
-        `Set foreignKeys to what the application's connections have: --foreign-keys on or off. Without the setting, a branch runs the ON DELETE and ON UPDATE actions of these tables, which SQLite by default does not: ${listOf(children)}.`,
+        `Set the participant's foreignKeys to what the application's connections have: --foreign-keys on or off. Without the setting, a branch runs the ON DELETE and ON UPDATE actions of these tables, which SQLite by default does not: ${listOf(children)}.`,
       );
     return warnings;
   } finally {

@@ -1,5 +1,5 @@
 import { has } from "./schema.ts";
-import { depthsOf, isSymbol, isWord, nameOf, type Token, tokensOf } from "../../../sql/tokens.ts";
+import { depthsOf, isSymbol, isWord, nameOf, namesIn, type Token, tokensOf } from "../../../sql/tokens.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
 
 export interface Statement {
@@ -117,7 +117,8 @@ function targetOf(tokens: readonly Token[], verb: number): string | null {
     throw refused(
       `Only tables of the file itself can be changed, and ${tokens[at - 2]?.text ?? ""} is another schema.`,
     );
-  return nameOf(tokens[at]);
+  const [name = null] = namesIn(tokens.slice(at, at + 1));
+  return name;
 }
 
 function tuplesOf(tokens: readonly Token[], verb: number): number | null {

@@ -386,3 +386,8 @@ test("rows whose ids are one and the same as a number are two, also where one tu
     [other, 12n],
   ]);
 });
+
+test("a statement that changes more than two million rows is refused", { timeout: 600_000 }, () => {
+  const many = "WITH n AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT 2000001) INSERT INTO t SELECT 1 FROM n";
+  expect(voteOf(open("CREATE TABLE t (n)").prepare(id(1), sql(many)))).toBe("LIMIT_EXCEEDED");
+});

@@ -89,6 +89,8 @@ export function randomWork(dice: Dice, kind = dice.chance(0.35) ? "read" : "writ
     () => `SELECT id, n FROM ${table} WHERE ${term()} UNION SELECT id, n FROM ${other} WHERE ${term()} ORDER BY 1, 2`,
     () =>
       `WITH p AS (SELECT id, id + 1 AS up FROM c) SELECT * FROM p x JOIN main.p y ON y.id = x.up WHERE x.id = ${key()}`,
+    () =>
+      `SELECT id, (SELECT total(n + 1) FROM ${other} y WHERE ${link()}) FROM (SELECT * FROM ${table} WHERE ${term()} ORDER BY id LIMIT 2) x WHERE ${term("x.")} ORDER BY id`,
     () => `SELECT * FROM c x, v y WHERE x.id = ${key()} ORDER BY y.id`,
     () => `SELECT * FROM ${table} WHERE ${unusual("")} ORDER BY id`,
     () => `SELECT * FROM ${table} WHERE ${term()} AND ${term()} OR ${term()} ORDER BY id`,
