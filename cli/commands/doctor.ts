@@ -21,6 +21,8 @@ interface Options {
   readonly database?: string;
   readonly journal?: string;
   readonly connections?: string;
+  readonly recursiveTriggers?: "on" | "off";
+  readonly foreignKeys?: "on" | "off";
   readonly accept?: boolean;
 }
 
@@ -37,7 +39,8 @@ function print(checks: readonly Check[], output: Output): void {
     output.answer(`${output.style(styles[verdict], verdict.padEnd(7))}  ${name.padEnd(width)}  ${detail}`);
 }
 
-async function examine({ config, role, machine, directory, database }: Options, shell: Shell): Promise<void> {
+async function examine(options: Options, shell: Shell): Promise<void> {
+  const { config, role, machine, directory, database } = options;
   if (config !== undefined && (role === undefined) === (machine === undefined))
     throw usage(`--config needs --role: ${roles.join(" or ")}; or --machine, for the file of a cluster.`);
   const module = checkDatabaseModule();
@@ -49,20 +52,27 @@ async function examine({ config, role, machine, directory, database }: Options, 
     if (config !== undefined && machine !== undefined) checks.push(...(await checkMachine(config, machine)));
     if (directory !== undefined) checks.push(...(await checkDirectory(directory)));
     if (database !== undefined)
-      checks.push(...(await (isUrl(database) ? checkParticipant(configFor(database)) : checkDatabase(database))));
+      checks.push(
+        ...(await (isUrl(database) ? checkParticipant(configFor(database)) : checkDatabase(database, options))),
+      );
   }
   print(checks, shell.output);
   shell.exitCode = verdictOf(checks);
 }
 
 async function examineServed(databases: readonly string[], options: Options, shell: Shell): Promise<void> {
-  const { journal, connections } = options;
+  const { journal, connections, recursiveTriggers, foreignKeys } = options;
   const other = (["config", "role", "machine", "directory", "database", "accept"] as const).find(
     (name) => name in options,
   );
   if (other !== undefined) throw usage(`--${other} can't be used with NAME=DATABASE.`);
   if (journal === "") throw usage("--journal is empty. Is it a variable without a value?");
-  const checks = await checkServed(databases, { ...(journal && { journal }), ...(connections && { connections }) });
+  const checks = await checkServed(databases, {
+    ...(journal && { journal }),
+    ...(connections && { connections }),
+    ...(recursiveTriggers && { recursiveTriggers }),
+    ...(foreignKeys && { foreignKeys }),
+  });
   print(checks, shell.output);
   shell.exitCode = verdictOf(checks);
 }
@@ -95,6 +105,10 @@ export function define(command: Command, shell: Shell): void {
       "NAME=DATABASE as for nemcon serve; --journal is then the address of the journal database",
     )
     .option("--connections <number>", "with NAME=DATABASE: as for nemcon serve")
+    .addOption(
+      new Option("--recursive-triggers <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]),
+    )
+    .addOption(new Option("--foreign-keys <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]))
     .option("--config <file>", "check a configuration file and the files that it names; needs --role, or --machine")
     .addOption(new Option("--role <role>", "the role of the server that --config belongs to").choices(roles))
     .option("--machine <name>", "the machine to check, where --config is the file of a cluster (nemcon serve)")
@@ -108,6 +122,8 @@ export function define(command: Command, shell: Shell): void {
     .action(async (databases: string[], options: Options) => {
       if (databases.length > 0) return examineServed(databases, options, shell);
       if (options.connections !== undefined) throw usage("--connections needs NAME=DATABASE.");
+      if ((options.recursiveTriggers ?? options.foreignKeys) !== undefined && options.database === undefined)
+        throw usage("--recursive-triggers and --foreign-keys need NAME=DATABASE or --database.");
       if (isUrl(options.journal ?? ""))
         throw usage("The address of a journal database needs NAME=DATABASE, as for nemcon serve.");
       if (options.accept === true && options.journal === undefined) throw usage("--accept needs --journal.");

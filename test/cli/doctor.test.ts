@@ -2,6 +2,7 @@
 
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import SqliteDatabase from "better-sqlite3";
 import { describe, expect, test } from "vitest";
 import { checkNode } from "../../cli/doctor/installation.ts";
 import { journalFile, openJournal } from "../../runtime/journal/index.ts";
@@ -112,4 +113,16 @@ describe("a journal", () => {
     const { stdout } = await nemcon(["doctor", "--journal", journalDirectory(), "--json"]);
     expect(JSON.parse(stdout)).toMatchObject({ node: "c1", role: "coordinator", damages: [] });
   });
+});
+
+test("the flags that a warning about a SQLite file names end that warning", async () => {
+  const file = join(freshDirectory(), "shop.db");
+  const schema = `CREATE TABLE t (id PRIMARY KEY, up REFERENCES t ON DELETE CASCADE);
+    CREATE TRIGGER gone AFTER DELETE ON t BEGIN SELECT 1; END`;
+  new SqliteDatabase(file).exec(schema).close();
+  const warnings = async (...flags: string[]) =>
+    (await report(`shop=${file}`, ...flags)).checks.filter(({ name }) => name === "shop: settings");
+  const flags = (await warnings()).flatMap(({ detail }) => /(--[a-z-]+) (on|off)/.exec(detail)!.slice(1));
+  expect(flags).toEqual(["--recursive-triggers", "off", "--foreign-keys", "on"]);
+  expect(await warnings(...flags)).toEqual([]);
 });
