@@ -87,7 +87,9 @@ function comparisonsOf(term: readonly Nested[], statement: readonly Token[]): Co
   ];
 }
 
-function columnOf(tokens: readonly Token[]): ColumnName | null {
+function columnOf(tokens: readonly Nested[]): ColumnName | null {
+  const [first] = tokens;
+  if (tokens.length === 1 && first?.inner !== undefined) return columnOf(first.inner);
   const name = nameOf(tokens.at(-1));
   const isPath = tokens.every((token, at) => (at % 2 === 0 ? columnNameOf(token) !== null : isSymbol(token, ".")));
   return name === null || !isPath

@@ -58,7 +58,7 @@ test.each([
   ["SELECT * FROM p WHERE n IN (1, id) AND (n = 1) IS FALSE AND n + id = 1 AND n AND n BETWEEN 1 AND id", "p"],
   ["SELECT * FROM p WHERE n = 1 AND CASE WHEN 1 THEN 1 END AND id = 2", "p n=1"],
   ["SELECT n AS v FROM p WHERE name = 'v'", "p name=v"],
-  ["SELECT * FROM c LEFT JOIN p ON p.id = up WHERE p.id = 1", "c up=1; p id=1"],
+  ["SELECT * FROM c LEFT JOIN p ON (p.id) = (main.c.up) WHERE p.id = 1 AND (c.n) + 1 = 2", "c up=1; p id=1"],
   [
     "SELECT * FROM w LEFT JOIN c ON x = up LEFT JOIN p ON p.id = up WHERE (name = 'b' AND (id IS NOT NULL))",
     "w x=2; c up=2; p name=b",
