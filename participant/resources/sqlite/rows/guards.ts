@@ -24,6 +24,8 @@ export interface GuardOptions {
 
 export class Guards {
   readonly held: HeldKeys;
+  /** The file's count of outside commits after the last `install`, whose own commit is among them. */
+  installedAt: number | null = null;
   private readonly options: GuardOptions;
   private readonly journal: Database.Database;
   /** The schema as the application last left it, and its version with the triggers for `tables`; null: not looked at yet. */
@@ -82,6 +84,7 @@ export class Guards {
       return { schema, tables, version: schemaVersion(db) };
     });
     this.missing.clear();
+    this.installedAt = this.outside();
     // Whoever changed the schema may have emptied the table, or taken it away.
     this.held.isUnknown = true;
   }

@@ -176,8 +176,18 @@ describe("the participant keeps the lock", () => {
     expect([saturate(LONGEST_HOLD_MS + 100), isHeld()]).toEqual([null, false]);
   });
 
+  test("without gaps for the commit of nemcon's own triggers", () => {
+    const { write, saturate, ready } = open();
+    write();
+    saturate(LONGEST_HOLD_MS);
+    pass(2 * GAP_MS);
+    expect(ready).toEqual([]);
+  });
+
   test("with gaps that outlast a busy handler's sleep, once another program has written", () => {
-    const { other, write, saturate, isHeld, ready } = open();
+    const { other, work, write, saturate, isHeld, ready } = open();
+    // The table gets its triggers.
+    work(9_999);
     write();
     other.exec("INSERT INTO visit VALUES (1)");
     expect(saturate(LONGEST_HOLD_MS)).toBe(BUSY_WRITER.gapAfterMs);
