@@ -11,7 +11,7 @@ type Row = readonly [args: readonly string[], code: number, reason: string, mess
 
 const rows: readonly Row[] = [
   [["coordinatr"], 64, "USAGE", /Did you mean coordinator\?/],
-  [["zebra"], 64, "USAGE", /The commands are dev, serve, /],
+  [["zebra"], 64, "USAGE", /The commands are serve, sidecar, dev, /],
   [["tx", "sbmit"], 64, "USAGE", /did you mean submit\?/],
   [["--versoin"], 64, "USAGE", /did you mean --version\?/],
   [["dev", "--prot", "1"], 64, "USAGE", /did you mean --port\?/],

@@ -4,15 +4,20 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
+import { connect } from "../../client/index.ts";
+import { freePorts } from "../../runtime/process/ports.ts";
 import { freshDirectory, nemcon, start } from "./nemcon.ts";
 
 test("is refused while a participant serves it; then the file needs nothing of nemcon's", async () => {
   const file = join(freshDirectory(), "data.db");
   const database = new SqliteDatabase(file);
   database.exec("CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0)");
-  const address = ["--listen", "127.0.0.1:0", "--coordinators", "127.0.0.1:1"];
-  const participant = start(["participant", "--node", "p", ...address, "--database", file, "--json"]);
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const participant = start(["serve", `p=${file}`, "--listen", address, "--directory", freshDirectory(), "--json"]);
   expect(await participant.line()).toContain('"ready":true');
+  const client = connect(address);
+  await client.submit({ branches: [{ participant: "p", operations: [{ sql: "SELECT * FROM t" }] }] });
+  await client.close();
   const unguard = () => nemcon(["operator", "unguard", file, "--json"]);
   expect(await unguard()).toMatchObject({ code: 75, stdout: expect.stringContaining("JOURNAL_LOCKED") as string });
   database.exec("UPDATE t SET n = 1");

@@ -185,7 +185,8 @@ test("a socket that is destroyed after the response still delivers it, unless it
   const { send } = await served();
   let used!: IncomingMessage["socket"];
   await send((response, { socket }) => ((used = socket), response.end()));
-  expect([used.writable, Object.hasOwn(used, "destroy")]).toEqual([true, false]);
+  const isWrapped = used.destroy !== (Object.getPrototypeOf(used) as typeof used).destroy;
+  expect([used.writable, isWrapped]).toEqual([true, false]);
   const { body } = await send((response, { socket }) => (response.end("sent"), (used = socket.destroy())));
   expect([body, used.writable]).toEqual(["sent", false]);
   const broken = (await served()).send((response, { socket }) => (response.end(), socket.destroy(new Error())));
