@@ -10,9 +10,9 @@ export interface TpccPart {
 
 export const WAY_TITLES: Readonly<Record<TpccWay, string>> = {
   plain: "plain better-sqlite3, forced and not atomic",
-  functions: "nemcon on SQLite, functions as operations",
-  statements: "nemcon on SQLite, statement by statement",
-  postgres: "nemcon on PostgreSQL, statement by statement",
+  functions: "with nemcon on SQLite, functions as operations",
+  statements: "with nemcon on SQLite, statement by statement",
+  postgres: "with nemcon on PostgreSQL, statement by statement",
 };
 
 /** The parts of a pair take turns. A synchronous driver runs one transaction at a time, for whichever terminal. */
