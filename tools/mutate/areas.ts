@@ -245,6 +245,9 @@ export const areas: Readonly<Record<string, Area>> = {
       "schemas/settings",
       "searches/side-by-side",
       "searches/earlier-rows",
+      "searches/cost",
+      "damaged",
+      "outside-reads",
     ].flatMap((name) => pure(name, "sqlite")),
   },
   external: {

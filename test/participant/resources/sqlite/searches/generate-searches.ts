@@ -34,6 +34,8 @@ export function randomSchema(dice: Dice): string {
   return `CREATE TABLE p (id INTEGER PRIMARY KEY ${maybe("AUTOINCREMENT")}, up INTEGER, ${columns()});
     CREATE TABLE c (id INTEGER PRIMARY KEY, up ${dice.one(["INTEGER", "INTEGER", "TEXT"])} ${maybe(`REFERENCES p ON DELETE ${action} ON UPDATE ${action}`, 0.7)}, ${columns()});
     CREATE INDEX p_a ON p (a); CREATE INDEX c_up ON c (up); ${maybe(`CREATE UNIQUE INDEX p_b ON p ${unique};`, 0.6)}
+    CREATE TABLE copy (least INTEGER, seen TEXT); CREATE TRIGGER copies AFTER INSERT ON copy BEGIN
+      UPDATE copy SET seen = (SELECT group_concat(quote(a) || quote(b) || n ORDER BY id) FROM c WHERE id >= NEW.least); END;
     CREATE VIEW v AS SELECT * FROM c;
     INSERT INTO p (up, a, b) VALUES (1, 1, 1), (1, 2, 'a'), (2, 'a', 3), (NULL, NULL, NULL);
     INSERT INTO c (up, a, b) VALUES (1, 1, 2), (2, 'A', 'b'), (2, 3, NULL), (NULL, 2, 2);
@@ -127,3 +129,8 @@ export function randomTrap(dice: Dice): RandomStatement[][] {
   if (dice.chance(0.4)) return dice.one(traps).map((call) => call.map((statement) => ({ statement, parameters: [] })));
   return dice.chance(0.7) ? [[randomWork(dice, "read")]] : [[randomWork(dice)], [randomWork(dice)]];
 }
+
+/** A call that reads its rows only within a trigger. */
+export const TRIGGER_TRAP = [
+  ["INSERT INTO copy (least) VALUES (2)", "SELECT * FROM copy"].map((statement) => ({ statement, parameters: [] })),
+];

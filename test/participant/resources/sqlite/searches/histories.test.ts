@@ -10,7 +10,7 @@ import { byTier, firstSeed } from "../../../../support/counts.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { Dice, type RandomStatement } from "../generate.ts";
 import { showResult } from "../plain.ts";
-import { AUTOMATIC, randomSchema, randomTrap, randomWork } from "./generate-searches.ts";
+import { AUTOMATIC, randomSchema, randomTrap, randomWork, TRIGGER_TRAP } from "./generate-searches.ts";
 
 const seeds = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 3, ci: 20, soak: 400 }));
 const STEPS = 50;
@@ -65,11 +65,11 @@ class History {
   }
 
   /** One branch, and then one write after another that tries to get past its locks. The last comes from outside, or before a restart. */
-  duel(): void {
+  duel(calls = randomTrap(this.dice)): void {
     const { dice, open } = this;
     for (const transaction of open.keys()) this.end(transaction, false);
     const holder = id((this.last += 1));
-    for (const statements of randomTrap(dice)) this.call(holder, false, statements);
+    for (const statements of calls) this.call(holder, false, statements);
     this.compareOrders();
     for (let probes = 0; probes < PROBES; probes += 1) {
       const probe = id((this.last += 1));
@@ -204,6 +204,7 @@ test(
       try {
         for (let duel = 0; duel < DUELS; duel += 1) history.duel();
         for (let step = 0; step < STEPS; step += 1) history.step();
+        history.duel(TRIGGER_TRAP);
         overlaps += history.overlaps;
       } catch (error) {
         throw new Error([...history.lines.slice(0, 2), "…", ...history.lines.slice(2).slice(-25)].join("\n"), {
