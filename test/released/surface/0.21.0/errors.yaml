@@ -1,4 +1,4 @@
-# Written from release 0.20.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.21.0 by tools/snapshot-release.ts. Never edit it.
 members:
   UNKNOWN_PARTICIPANT: error = status 5, exit code 1
   UNKNOWN_CONSUMER: error = status 5, exit code 1
@@ -50,6 +50,7 @@ members:
   JOURNAL_RESTORED: error = status 15, exit code 70
   JOURNAL_FORMAT: error = status 9, exit code 78
   JOURNAL_LOCKED: error = status 14, exit code 75, retryable
+  MIGRATION_BLOCKED: error = status 14, exit code 75, retryable
   JOURNAL_UNAVAILABLE: error = status 14, exit code 75, retryable
   WRITE_FAILED: error = status 13, exit code 74
   CONFIG_INVALID: error = status 3, exit code 78

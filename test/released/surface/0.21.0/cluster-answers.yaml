@@ -1,4 +1,4 @@
-# Written from release 0.20.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.21.0 by tools/snapshot-release.ts. Never edit it.
 members:
   GET /v1/cluster:
     status: number = 200
@@ -797,6 +797,12 @@ members:
             (item): unknown
           waiting:
             (item): unknown
+  nemcon operator migrate, without a directory:
+    exit code: number = 78
+    --json:
+      error:
+        reason: "'DATABASE_UNUSABLE'"
+        message: string
   nemcon operator move-out, without a store:
     exit code: number = 75
     --json:

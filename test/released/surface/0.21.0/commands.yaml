@@ -1,26 +1,9 @@
-# Written from release 0.20.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.21.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     (takes):
       --json?: flag
       --version?: flag
-  nemcon dev:
-    (takes):
-      --json?: flag
-      --demo?: flag
-      --once?: flag
-      --directory?: string
-      --participants?: string = 3
-      --participant?: string
-      --acceptors?: string = 3
-      --coordinators?: string = 2
-      --port?: string = 7400
-      --allow-unsafe?: flag
-      --workload?: string = smallbank
-      --seed?: string = 1
-      --customers?: string = 10000
-      --seconds?: string = 4
-      --concurrency?: string = 64
   nemcon serve:
     (takes):
       argument 1?: several | string
@@ -71,6 +54,8 @@ members:
       --isolation?: string = repeatable-read
       --sql?: string = allowed
       --outside-writes?: string = refused
+      --recursive-triggers?: string = unset
+      --foreign-keys?: string = unset
       --times-decision-ms?: string = 1000
       --times-lock-wait-ms?: string = 1000
       --times-statement-ms?: string = 60000
@@ -82,6 +67,74 @@ members:
       --keys-max-bytes?: string = 4294967296
       --names-max-bytes?: string = 1073741824
       --stop-with-stdin?: flag
+  nemcon sidecar:
+    (takes):
+      argument 1?: several | string
+      --json?: flag
+      --local?: string
+      --config?: string
+      --cluster?: string = nemcon
+      --node?: string
+      --host?: string
+      --listen?: string = 127.0.0.1:0
+      --address?: string
+      --zone?: string
+      --database?: string
+      --directory?: string
+      --journal?: string
+      --connections?: string = 16
+      --isolation?: string = repeatable-read
+      --coordinators?: string = 127.0.0.1:7410
+      --operations?: string
+      --sql?: string = allowed
+      --outside-writes?: string = refused
+      --recursive-triggers?: string = unset
+      --foreign-keys?: string = unset
+      --times-decision-ms?: string = 1000
+      --times-vote-ms?: string = 5000
+      --times-retry-cap-ms?: string = 5000
+      --times-idle-ms?: string = 60000
+      --times-lock-wait-ms?: string = 1000
+      --times-statement-ms?: string = 60000
+      --times-convoy-ms?: string = 100
+      --times-lease-ms?: string = 3000
+      --times-stop-ms?: string = 5000
+      --limits-rows?: string = 10000
+      --limits-result-bytes?: string = 1048576
+      --limits-peers?: string = 1000
+      --messages-max-bytes?: string = 1073741824
+      --keys-keep-ms?: string = 86400000
+      --keys-max-bytes?: string = 4294967296
+      --names-max-bytes?: string = 1073741824
+      --probes?: string
+      --links-ping-ms?: string = 5000
+      --links-ping-timeout-ms?: string = 3000
+      --tls-certificate?: string
+      --tls-key?: string
+      --tls-authority?: string
+      --plaintext?: string = refused
+      --callers?: string
+      --wal-extend-bytes?: string = 33554432
+      --log-level?: string = info
+      --trace?: string
+      --stop-with-stdin?: flag
+  nemcon dev:
+    (takes):
+      --json?: flag
+      --demo?: flag
+      --once?: flag
+      --directory?: string
+      --participants?: string = 3
+      --participant?: string
+      --acceptors?: string = 3
+      --coordinators?: string = 2
+      --port?: string = 7400
+      --allow-unsafe?: flag
+      --workload?: string = smallbank
+      --seed?: string = 1
+      --customers?: string = 10000
+      --seconds?: string = 4
+      --concurrency?: string = 64
   nemcon coordinator:
     (takes):
       --json?: flag
@@ -141,6 +194,8 @@ members:
       --operations?: string
       --sql?: string = allowed
       --outside-writes?: string = refused
+      --recursive-triggers?: string = unset
+      --foreign-keys?: string = unset
       --times-decision-ms?: string = 1000
       --times-vote-ms?: string = 5000
       --times-retry-cap-ms?: string = 5000
@@ -181,55 +236,6 @@ members:
       --times-flush-ms?: string = 50
       --times-stop-ms?: string = 5000
       --limits-peers?: string = 1000
-      --probes?: string
-      --links-ping-ms?: string = 5000
-      --links-ping-timeout-ms?: string = 3000
-      --tls-certificate?: string
-      --tls-key?: string
-      --tls-authority?: string
-      --plaintext?: string = refused
-      --callers?: string
-      --wal-extend-bytes?: string = 33554432
-      --log-level?: string = info
-      --trace?: string
-      --stop-with-stdin?: flag
-  nemcon sidecar:
-    (takes):
-      argument 1?: several | string
-      --json?: flag
-      --local?: string
-      --config?: string
-      --cluster?: string = nemcon
-      --node?: string
-      --host?: string
-      --listen?: string = 127.0.0.1:0
-      --address?: string
-      --zone?: string
-      --database?: string
-      --directory?: string
-      --journal?: string
-      --connections?: string = 16
-      --isolation?: string = repeatable-read
-      --coordinators?: string = 127.0.0.1:7410
-      --operations?: string
-      --sql?: string = allowed
-      --outside-writes?: string = refused
-      --times-decision-ms?: string = 1000
-      --times-vote-ms?: string = 5000
-      --times-retry-cap-ms?: string = 5000
-      --times-idle-ms?: string = 60000
-      --times-lock-wait-ms?: string = 1000
-      --times-statement-ms?: string = 60000
-      --times-convoy-ms?: string = 100
-      --times-lease-ms?: string = 3000
-      --times-stop-ms?: string = 5000
-      --limits-rows?: string = 10000
-      --limits-result-bytes?: string = 1048576
-      --limits-peers?: string = 1000
-      --messages-max-bytes?: string = 1073741824
-      --keys-keep-ms?: string = 86400000
-      --keys-max-bytes?: string = 4294967296
-      --names-max-bytes?: string = 1073741824
       --probes?: string
       --links-ping-ms?: string = 5000
       --links-ping-timeout-ms?: string = 3000
@@ -369,6 +375,25 @@ members:
       --timeout-ms?: string = 0
       --keep-ms?: string = 10000
       --list?: flag
+  nemcon completion:
+    (takes):
+      argument 1: "'bash' | 'fish' | 'zsh'"
+      argument 2?: several | string
+      --json?: flag
+  nemcon doctor:
+    (takes):
+      argument 1?: several | string
+      --json?: flag
+      --connections?: string
+      --recursive-triggers?: "'off' | 'on'"
+      --foreign-keys?: "'off' | 'on'"
+      --config?: string
+      --role?: "'acceptor' | 'coordinator' | 'participant'"
+      --machine?: string
+      --directory?: string
+      --database?: string
+      --journal?: string
+      --accept?: flag
   nemcon members:
     (takes):
       --json?: flag
@@ -464,6 +489,12 @@ members:
       NEMCON_AT?: variable
       --reason?: string
       --yes?: flag
+  nemcon operator migrate:
+    (takes):
+      argument 1: string
+      argument 2: several | string
+      --timeout-ms?: string = 30000
+      --json?: flag
   nemcon operator unguard:
     (takes):
       argument 1: string
@@ -481,28 +512,6 @@ members:
       --node: string
       --cluster?: string = nemcon
       --json?: flag
-  nemcon bench:
-    (takes):
-      --json?: flag
-      --databases?: "'postgres' | 'sqlite' = sqlite"
-      --replicas?: flag
-      --shop?: flag
-      --production?: flag
-      --events?: flag
-      --overload-seconds?: string = 8
-      --keys?: string = 1000000
-      --transactions?: string = 1000000
-      --open-snapshot?: flag
-      --rounds?: string = 5
-      --seconds?: string = 2
-      --rows?: string = 100000
-      --seed?: string = 1
-      --directory?: string
-      --write?: string
-      --only?: string
-      --profile?: flag
-      --quick?: flag
-      --plant?: "'lost-write' | 'slow-baseline'"
   nemcon compare:
     (takes):
       --json?: flag
@@ -525,6 +534,29 @@ members:
       --regions?: string
       --report?: string = nemcon-compare
       --directory?: string
+  nemcon bench:
+    (takes):
+      --json?: flag
+      --databases?: "'postgres' | 'sqlite' = sqlite"
+      --replicas?: flag
+      --shop?: flag
+      --production?: flag
+      --events?: flag
+      --tpcc?: flag
+      --overload-seconds?: string = 8
+      --keys?: string = 1000000
+      --transactions?: string = 1000000
+      --open-snapshot?: flag
+      --rounds?: string = 5
+      --seconds?: string = 2
+      --rows?: string = 100000
+      --seed?: string = 1
+      --directory?: string
+      --write?: string
+      --only?: string
+      --profile?: flag
+      --quick?: flag
+      --plant?: "'lost-write' | 'slow-baseline'"
   nemcon simulate:
     (takes):
       --json?: flag
@@ -568,20 +600,3 @@ members:
       --diagram?: "'svg' | 'text'"
       --transaction?: string
       --out?: string
-  nemcon doctor:
-    (takes):
-      argument 1?: several | string
-      --json?: flag
-      --connections?: string
-      --config?: string
-      --role?: "'acceptor' | 'coordinator' | 'participant'"
-      --machine?: string
-      --directory?: string
-      --database?: string
-      --journal?: string
-      --accept?: flag
-  nemcon completion:
-    (takes):
-      argument 1: "'bash' | 'fish' | 'zsh'"
-      argument 2?: several | string
-      --json?: flag
