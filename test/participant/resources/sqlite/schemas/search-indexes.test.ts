@@ -109,3 +109,12 @@ test("a table's own ON CONFLICT does not hide that another program has taken a u
   bench.beforeVote = () => bench.outside("INSERT INTO note VALUES (9, 'c', '')");
   expect(describeAnswer(bench.prepare(id(1), sql("INSERT INTO note VALUES (3, 'c', '')")))).toMatch(/^CONFLICT/);
 });
+
+test("a branch with other tables too is tried before its vote, and the trial leaves nothing behind", () => {
+  const bench = openBench(TABLES + ROW + on("INSERT", ADD) + on("DELETE", REMOVE));
+  const vote = (statement: string) =>
+    describeAnswer(bench.prepare(id(1), sql("UPDATE author SET name = 'Bob'", statement)));
+  expect(vote("DELETE FROM note")).toMatch(/^CONSTRAINT/);
+  expect(vote("INSERT INTO note (body) VALUES ('desk')")).toBe("yes");
+  expect(bench.rows("SELECT name, (SELECT count(*) FROM search('desk')) FROM author")).toEqual([["Ann", 0n]]);
+});

@@ -7,6 +7,7 @@ import { Bench, id, resultsOf, sql } from "../bench.ts";
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, u UNIQUE, n CHECK (1)); CREATE TABLE other (n);
   CREATE TABLE c (g AS (n + 1) REFERENCES p, id INTEGER PRIMARY KEY, p INTEGER REFERENCES p ON DELETE CASCADE, n);
   CREATE TABLE t (id INTEGER PRIMARY KEY, u UNIQUE CHECK (1)); CREATE TABLE w (k PRIMARY KEY CHECK (1)) WITHOUT ROWID;
+  CREATE TABLE kind (id INTEGER PRIMARY KEY); CREATE TABLE tag (kind INTEGER REFERENCES kind ON DELETE CASCADE); INSERT INTO kind VALUES (1);
   CREATE TRIGGER sum AFTER UPDATE OF n ON c BEGIN UPDATE p SET n = n + 1 WHERE id = NEW.p; END;
   CREATE TRIGGER anew AFTER DELETE ON w BEGIN DELETE FROM t WHERE id = 9; INSERT INTO t (u) VALUES ('x'); INSERT INTO t VALUES (9, 'y'); END;
   INSERT INTO p VALUES (1, 'a', 0), (2, 'b', 0); INSERT INTO c VALUES (1, 1, NULL); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (9, 'c');`;
@@ -15,7 +16,7 @@ const LOOKS = ["p", "c", "t", "w"].map((table) => `SELECT * FROM ${table}`);
 describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTriggers) => {
   const bench = new Bench(SCHEMA, "cheapest", "refused", { recursiveTriggers });
   const plain = new SqliteDatabase(":memory:").exec(`${SCHEMA} PRAGMA recursive_triggers = ${recursiveTriggers}`);
-  bench.run(id(9), sql("SELECT 1 FROM p, c, t, w, other"));
+  bench.run(id(9), sql("SELECT 1 FROM p, c, t, w, other, kind, tag"));
   afterAll(() => [bench, plain].forEach((each) => void each.close()));
 
   function onPlain(text: string) {
@@ -41,6 +42,9 @@ describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTr
     "DELETE FROM t WHERE id = 9; DELETE FROM t WHERE id = 2; INSERT INTO t (u) VALUES ('z')",
     "INSERT INTO t VALUES (5, 'z'); DELETE FROM t WHERE id = 9; INSERT INTO t (u) VALUES ('w')",
     "INSERT INTO t VALUES (5, 'z'); INSERT INTO w VALUES (1); INSERT INTO w VALUES (2); DELETE FROM w",
+    "INSERT INTO t VALUES (5, 'z'); INSERT INTO w VALUES (1); DELETE FROM w",
+    "INSERT INTO t VALUES (5, 'z'); INSERT OR IGNORE INTO t VALUES (6, 'z'); UPDATE t SET u = 'x' WHERE id = 1; INSERT OR IGNORE INTO t VALUES (7, 'a')",
+    "INSERT INTO tag VALUES (1); REPLACE INTO kind VALUES (1); SELECT * FROM tag",
     "INSERT INTO t VALUES (6, 'z'); REPLACE INTO t VALUES (3, 'c'), (NULL, 'w')",
     "INSERT INTO t VALUES (5, 'x'); REPLACE INTO t VALUES (6, 'x'); REPLACE INTO t VALUES (7, 'a')",
     "UPDATE t SET u = 'x' WHERE id = 1; REPLACE INTO t VALUES (7, 'a'); UPDATE t SET u = 'b2' WHERE id = 2; UPDATE t SET u = 'b' WHERE id = 2",
