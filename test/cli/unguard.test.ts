@@ -17,7 +17,7 @@ test("is refused while a participant serves it; then the file needs nothing of n
   expect(await participant.line()).toContain('"ready":true');
   const client = connect(address);
   await client.submit({ branches: [{ participant: "p", operations: [{ sql: "SELECT * FROM t" }] }] });
-  await client.close();
+  client.close();
   const unguard = () => nemcon(["operator", "unguard", file, "--json"]);
   expect(await unguard()).toMatchObject({ code: 75, stdout: expect.stringContaining("JOURNAL_LOCKED") as string });
   database.exec("UPDATE t SET n = 1");
