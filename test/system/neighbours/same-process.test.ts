@@ -43,11 +43,20 @@ const PRELUDE = `
   async function insert(tx) {
     for (const name of names) await tx.on(name).sql("INSERT INTO item SELECT ?", [id]);
   }
+  // On a busy machine the call's deadline can pass before the coordinator's, and releasing the lock then lets it commit.
+  async function commitUntilDecided(tx) {
+    let state = (await tx.commit()).kind;
+    while (state === "unknown" || state === "active" || state === "preparing") {
+      await new Promise((resolve) => setTimeout(resolve, 50));
+      ({ state } = await client.transaction(tx.id));
+    }
+    console.log(state === "aborting" ? "aborted" : state);
+  }
   async function blockChild() {
     const [tx, own] = [await client.begin(), open("shop")];
     await insert(tx);
     own.exec("BEGIN IMMEDIATE");
-    console.log((await tx.commit()).kind);
+    await commitUntilDecided(tx);
     return visit(own);
   }
   const holder = () => Number(fs.readFileSync("shop-holder", "utf8"));
@@ -236,7 +245,7 @@ describe.runIf(process.platform === "linux")("files in the application's process
       const [tx, own] = [await client.begin(), new Database("shop")];
       id += 1; await insert(tx);
       own.exec("BEGIN IMMEDIATE");
-      console.log((await tx.commit()).kind); own.close();
+      await commitUntilDecided(tx); own.close();
       await commit(); await client.close();`);
     expect(result).toMatchObject({ said: ["committed", "aborted", "committed"], end: 0 });
   });
