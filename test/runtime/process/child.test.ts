@@ -1,9 +1,10 @@
 /** Commands that run beside nemcon end with it. */
 
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { isAlive } from "../../system/dev.ts";
 import { eventually } from "../../system/processes.ts";
 
@@ -49,3 +50,58 @@ describe.each([
     expectEndAfterKill(STAND_STILL),
   );
 });
+
+/** Says which signals it gets. At SIGTERM it lets its worker finish, and says how the worker ended. */
+const SERVER = `
+  const worker = require("node:child_process").spawn("cat");
+  worker.on("spawn", () => console.log("ready")).on("exit", (code, signal) => console.log("worker " + (signal ?? "finished")));
+  process.on("SIGHUP", () => console.log("reloaded"));
+  process.on("SIGTERM", () => { console.log("stopping"); worker.stdin.end(); });`;
+
+/** Like npm, this launcher is no shell, and its end leaves its command running. */
+const LAUNCHER = `require("node:child_process").spawn(process.execPath, ["--eval", process.argv[1]], { stdio: "inherit" });`;
+
+describe.each([false, true])(
+  "on a terminal: %s, a server gets each signal once, and its worker none,",
+  (isOnTerminal) => {
+    const server = [process.execPath, "--eval", SERVER];
+    const stopped = ["ready", "stopping", "worker finished", "ended"];
+
+    /** Sends the next signal after each line of output. */
+    async function linesOf([program, ...args]: readonly string[], signals: NodeJS.Signals[]): Promise<string[]> {
+      const script = `
+      import { Child } from ${JSON.stringify(source)};
+      process.stdin.isTTY = ${isOnTerminal};
+      for (const signal of ["SIGHUP", "SIGTERM"]) process.on(signal, () => child.passToApplication(signal));
+      const child = new Child(${JSON.stringify(program)}, ${JSON.stringify(args)}, {});
+      await child.ended;
+      await child.stopOrphans(Infinity);
+      console.log("ended");`;
+      const nemcon = spawn(process.execPath, ["--input-type=module", "--eval", script], {
+        stdio: ["ignore", "pipe", "ignore"],
+      });
+      onTestFinished(() => void nemcon.kill("SIGKILL"));
+      const closed = once(nemcon, "close");
+      const lines: string[] = [];
+      for await (const line of createInterface({ input: nemcon.stdout })) {
+        const signal = signals[lines.length];
+        lines.push(line);
+        if (signal !== undefined) nemcon.kill(signal);
+      }
+      await closed;
+      return lines;
+    }
+
+    test("when it reloads and stops", async () => {
+      expect(await linesOf(server, ["SIGHUP", "SIGTERM"])).toEqual(stopped.toSpliced(1, 0, "reloaded"));
+    });
+
+    test.each([
+      { by: "a shell", command: ["sh", "-c", '"$@"; true', "sh", ...server] },
+      { by: "a shell with a trap", command: ["sh", "-c", 'trap : TERM; "$@"; true', "sh", ...server] },
+      { by: "a launcher that ends first", command: [process.execPath, "--eval", LAUNCHER, SERVER] },
+    ])("when $by has started it", async ({ command }) => {
+      expect(await linesOf(command, ["SIGTERM"])).toEqual(stopped);
+    });
+  },
+);
