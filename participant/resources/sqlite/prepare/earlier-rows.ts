@@ -68,7 +68,9 @@ export class EarlierRows {
   }
 
   foundBy(searches: readonly Search[]): RowChange[] {
-    return this.areAllPresent ? [] : searches.flatMap((search) => this.index.in(search.table).foundBy(search));
+    if (this.areAllPresent) return [];
+    const byTable = Map.groupBy(searches, ({ table }) => table);
+    return [...byTable].flatMap(([table, own]) => this.index.in(table).foundBy(own));
   }
 
   /** What an INSERT usually needs: the row before its rowid, and the parents that its values name. This only saves a run. */
@@ -111,7 +113,7 @@ export class EarlierRows {
     const isThere = row === undefined || this.present.has(row);
     const isGone =
       row?.after === null || removes || (last !== null && isThere && this.work.rows.read(table, [last]) === null);
-    if (isGone) return earlier.foundBy({ table, conditions: [] });
+    if (isGone) return earlier.all;
     return row === undefined ? [] : [row];
   }
 }

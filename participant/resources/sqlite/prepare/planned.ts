@@ -441,7 +441,7 @@ class PlannedAttempt {
   /** The rows of earlier calls that the search finds. @throws beyond where this call has changed the table too */
   private ownRowsIn(search: Search): readonly RowChange[] {
     if (this.changedIn(search.table)?.isInCall === true) throw beyond;
-    return this.earlier?.in(search.table).foundBy(search) ?? [];
+    return this.earlier?.in(search.table).foundBy([search]) ?? [];
   }
 
   /** The row is locked before what it would become is known. */

@@ -66,6 +66,8 @@ export class ChangeIndex {
 
 /** To compare so many rows costs less than to index them. */
 const FEW_ROWS = 2;
+/** About so many comparisons cost as much as to put one row back. */
+const COMPARISONS_PER_ROW = 32;
 
 interface ColumnIndex extends Pick<Condition, "column" | "collation"> {
   /** By `keyOf` of the column's value, before and after. */
@@ -101,8 +103,29 @@ class TableChanges {
     return this.highest;
   }
 
-  foundBy(search: Search): RowChange[] {
+  get all(): RowChange[] {
+    return [...this.byKey.values()];
+  }
+
+  /**
+   * A statement may search once for each row that it writes, and each search may have to look at every row here.
+   *
+   * @returns the rows that the searches find, or all rows if it would take too long to tell
+   */
+  foundBy(searches: readonly Search[]): RowChange[] {
     if (this.size === 0) return [];
+    const found = new Set<RowChange>();
+    let comparisons = 0;
+    for (const search of searches) {
+      const candidates = this.candidatesOf(search);
+      comparisons += candidates.length;
+      if (comparisons > COMPARISONS_PER_ROW * this.size) return this.all;
+      for (const row of candidates) if (finds(search, row)) found.add(row);
+    }
+    return [...found];
+  }
+
+  private candidatesOf(search: Search): RowChange[] {
     let fewest: readonly Iterable<RowChange>[] = [this.byKey.values()];
     let count = this.size;
     for (const condition of search.conditions) {
@@ -114,7 +137,7 @@ class TableChanges {
       fewest = sets;
       count = size;
     }
-    return fewest.flatMap((rows) => [...rows]).filter((row) => finds(search, row));
+    return fewest.flatMap((rows) => [...rows]);
   }
 
   add(row: RowChange): void {

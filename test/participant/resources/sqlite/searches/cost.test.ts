@@ -2,6 +2,10 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { expect, test, vi } from "vitest";
+import { ChangeIndex } from "../../../../../participant/resources/sqlite/rows/change-index.ts";
+import { noChanges } from "../../../../../participant/resources/sqlite/rows/redo.ts";
+import { conditionOn } from "../../../../../participant/resources/sqlite/statements/conditions.ts";
+import { readSchema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
 import { packWork } from "../../../../../runtime/values/index.ts";
 import { describeAnswer, id, sql, voteOf } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
@@ -55,6 +59,21 @@ test.each([
     return callsOfSqlite(() => round(last));
   };
   expect(costOfRound(SCHEMA + UNUSED.join(""), 40)).toBe(costOfRound(SCHEMA, 5));
+});
+
+test("a statement that searches for each of its rows does not compare every search with every earlier row", () => {
+  const db = new SqliteDatabase(":memory:").exec("CREATE TABLE t (n INTEGER)");
+  const schema = readSchema(db);
+  db.close();
+  const table = schema.tables.get("t")!;
+  const numbers = Array.from({ length: 200 }, (_, at) => BigInt(at));
+  const rows = numbers.map((n) => ({ table: "t", key: [n], before: null, after: [n] }));
+  const earlier = ChangeIndex.of(schema, { ...noChanges, rows }).in(table);
+  const found = (sign: "=" | "<", bounds: readonly bigint[]): number =>
+    earlier.foundBy(bounds.map((bound) => ({ table, conditions: conditionOn(table, 0, sign, [bound]) }))).length;
+  const half = numbers.slice(0, 100);
+  // An equality looks its rows up, and a range looks at all rows.
+  expect([found("=", half), found("<", [5n, 10n]), found("<", half)]).toEqual([100, 10, 200]);
 });
 
 test("a waiting call runs again only when its lock is free", () => {
