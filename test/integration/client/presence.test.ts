@@ -2,8 +2,10 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ConnectedClient } from "../../../client/client.ts";
+import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
 import { grpcDial, type Dial } from "../../../client/connection/connection.ts";
 import { systemTime, Time } from "../../../client/time.ts";
+import { NEVER_MS } from "../../system/processes.ts";
 import { Cluster, until } from "./cluster.ts";
 
 const SHOWN_MS = 2_000;
@@ -55,4 +57,27 @@ test("its KeepOpen call outlasts a slow begin and a lost connection, and ends wh
   look();
   await client.begin();
   expect(events).toEqual(["cancelled", "opened"]);
+});
+
+test("what a sidecar has begun for its application outlasts a lost connection, and ends with the sidecar", async () => {
+  const forEver = { "times.idleMs": String(NEVER_MS) };
+  const cluster = await Cluster.start({ coordinator: forEver, participant: forEver });
+  onTestFinished(() => cluster.close());
+  const proxy = await cluster.proxy();
+  const arrived = vi.spyOn(cluster.coordinator.coordinator.clients, "arrived");
+  const sidecar = new AnyCoordinator([proxy.address]);
+  onTestFinished(() => sidecar.close());
+  const caller = { leftMs: NEVER_MS, signal: null };
+  const request = { protocol: "", timeoutMs: 0, openTimeoutMs: 0, initiator: "", since: 0, key: "", client: "" };
+  const { transaction } = await sidecar.begin(caller, request);
+  const ended = cluster.changed((state, id) => id === transaction && state.startsWith("abort"));
+
+  await until(() => arrived.mock.calls.length === 1);
+  proxy.cut();
+  await until(() => arrived.mock.calls.length === 2);
+  expect(arrived.mock.calls[1]).toEqual(arrived.mock.calls[0]);
+
+  sidecar.close();
+  await ended;
+  expect(await cluster.coordinator.coordinator.queries.status(transaction)).toMatchObject({ reason: "IDLE_TIMEOUT" });
 });
