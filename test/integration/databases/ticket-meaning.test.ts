@@ -1,7 +1,9 @@
 /** With a ticket, code does what it does without one, or the transaction aborts and says why. */
 
+import { readFileSync } from "node:fs";
 import { Pool, type PoolClient } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { checkParticipant, configFor } from "../../../cli/doctor/database.ts";
 import { joinPg } from "../../../orm/index.ts";
 import { HERE, JOIN } from "../../../participant/resources/postgres/ticket-functions.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
@@ -39,8 +41,23 @@ for (const kind of ["postgres", "newest-postgres"] as const)
             (outcome) => outcome.kind,
             async (error: Error) => (await db.query("ROLLBACK"), error.message),
           );
+      /** One transaction, with a call for each work. @returns as `run` */
+      const calls = (works: readonly string[], joining = "nemcon.join_checked", form = (last: string) => [last]) =>
+        cluster.client
+          .transact(async (tx) => {
+            for (const work of works)
+              await tx.on("a").invite(async (ticket) => {
+                await db.query("BEGIN");
+                const { rows } = await db.query<{ last: string }>(`SELECT ${joining}($1) AS last`, [ticket]);
+                for (const text of [work, ...form(rows[0]!.last), "COMMIT"]) await db.query(text);
+              });
+          })
+          .then(
+            (outcome) => outcome.kind,
+            async (error: Error) => (await db.query("ROLLBACK"), error.message),
+          );
       const sql = (...statements: string[]) => server.sql(database, ...statements);
-      return { cluster, url, run, sql, amounts: async () => (await sql("TABLE entry ORDER BY 1")).flat() };
+      return { cluster, url, run, calls, sql, amounts: async () => (await sql("TABLE entry ORDER BY 1")).flat() };
     }
 
     const [UNBALANCED, BALANCED] = ["(100)", "(1), (-1)"].map(
@@ -89,7 +106,51 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       expect((await tx.commit()).kind).toBe("committed");
     });
 
+    const INVOICES = ["CREATE TABLE invoice (id int PRIMARY KEY, paid bool)", "GRANT ALL ON invoice TO PUBLIC"];
+    const create = (id: number) => `INSERT INTO invoice VALUES (${id})`;
+    const pay = (id: number) => `UPDATE invoice SET paid = true WHERE id = ${id}`;
+    const UNSEEN = "an earlier call of its transaction wrote to invoice";
+
+    test("a checked call fails if it has read what an earlier call wrote, and both remedies work", async () => {
+      const { calls, sql } = await books("second_call");
+      await sql(...INVOICES);
+      const reads = [pay(1), "TABLE invoice", "SAVEPOINT s; TABLE invoice; ROLLBACK TO s"];
+      for (const read of [...reads, `SET LOCAL ROLE tenant; ${pay(1)}`])
+        expect(await calls([create(1), read]), read).toContain(UNSEEN);
+      expect(await calls([create(1), pay(1)], undefined, FORMS[1])).toContain(UNSEEN);
+      expect(await calls([BALANCED, BALANCED]), "a deferred trigger's read").toContain("wrote to entry");
+      for (const [at, form] of FORMS.entries())
+        expect(await calls(["TABLE invoice", create(2 + at), `${create(4 + at)}; ${BALANCED}`], undefined, form)).toBe(
+          "committed",
+        );
+      expect(await calls([`${create(1)}; ${pay(1)}`])).toBe("committed");
+      expect(await calls([create(6), pay(2)], "nemcon.join")).toBe("committed");
+      expect(await sql("SELECT count(*), count(paid) FROM invoice")).toEqual([["6", "2"]]);
+    });
+
     if (kind === "newest-postgres") return;
+
+    test("the functions of each version serve, and version 2 gets the checked join when the role may create it", async () => {
+      const { cluster, calls, sql } = await books("versions");
+      const restartWith = async (version: number, ...more: string[]): Promise<void> => {
+        await cluster.stop("a");
+        const fixture = new URL(`../../released/data/ticket-functions/${version}.sql`, import.meta.url);
+        const drop = "DROP FUNCTION nemcon.join_checked, nemcon.unseen_tables, nemcon.refuse_unseen_reads";
+        await sql(drop, readFileSync(fixture, "utf8"), ...more, "SELECT 1");
+        await cluster.serve("a");
+      };
+      await sql(...INVOICES);
+      await restartWith(2, "REVOKE CREATE ON SCHEMA nemcon FROM app", "ALTER FUNCTION nemcon.join OWNER TO postgres");
+      expect(await calls([BALANCED], "nemcon.join")).toBe("committed");
+      expect(await calls([BALANCED])).toContain("does not exist");
+      const findings = JSON.stringify(await checkParticipant(configFor(server.urlOf("versions", "app"))));
+      await sql(/join_checked is missing[^"]* run: ([^"]*;)/.exec(findings)?.[1] ?? "");
+      await cluster.stop("a");
+      await cluster.serve("a");
+      expect(await calls([create(1), pay(1)])).toContain(UNSEEN);
+      await restartWith(3);
+      expect(await calls([create(1), pay(1)])).toContain(UNSEEN);
+    });
 
     test("functions of an earlier release are replaced, or tickets are refused with the remedy; later ones stay", async () => {
       const { cluster, run, sql } = await books("upgraded");
