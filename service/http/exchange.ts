@@ -60,9 +60,10 @@ export async function bodyOf(context: Context): Promise<string> {
   }
 }
 
-/** The body; an empty one counts as an object without keys. */
+/** The body. An empty one counts as an object without keys, and so does the `null` of generated clients in Go. */
 export async function textOf(context: Context): Promise<string> {
-  return (await bodyOf(context)) || "{}";
+  const body = await bodyOf(context);
+  return body === "" || body.trim() === "null" ? "{}" : body;
 }
 
 /** A whole number in the query. @throws NemconError INVALID_REQUEST */

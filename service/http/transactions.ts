@@ -48,7 +48,8 @@ export function transactionRoutes(service: TransactionService): Hono {
   });
   for (const path of ["/begin", "/join", "/leave"]) routes.get(path, (context) => context.notFound());
   routes.post("/begin", async (context) => {
-    const request = { since: 0, ...readBegin(await textOf(context), BODY), key: keyOf(context, ""), client: "" };
+    const body = readBegin(await textOf(context), BODY);
+    const request = { since: 0, ...body, key: keyOf(context, body.key ?? ""), client: "" };
     const { transaction, protocol, idleTimeoutMs, began, used, tickets } = await service.begin(
       callerOf(context),
       request,
@@ -149,6 +150,18 @@ function quoted(header: string): string {
   try {
     return String(parseItem(header)[0]);
   } catch {
+    const key = jsonStringOf(header);
+    if (key !== null) return key;
     throw new NemconError("INVALID_REQUEST", `The Idempotency-Key ${header} is not a valid string in double quotes.`);
+  }
+}
+
+/** The draft's strings have only ASCII, but programs quote any key as JSON does. Node reads a header's bytes as Latin-1. */
+function jsonStringOf(header: string): string | null {
+  try {
+    const key: unknown = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(Buffer.from(header, "latin1")));
+    return typeof key === "string" && key.isWellFormed() ? key : null;
+  } catch {
+    return null;
   }
 }

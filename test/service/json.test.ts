@@ -172,7 +172,7 @@ describe("a document is refused with its place:", () => {
       /operations\[0\]: call has no expect, only arguments$/,
     ],
     [
-      '{"branches":[{"participant":"a","operations":[{"sql":"x","arguments":{}}]}]}',
+      '{"branches":[{"participant":"a","operations":[{"sql":"x","arguments":{"a":1}}]}]}',
       /operations\[0\]: sql has no arguments, only parameters, expect, forUpdate$/,
     ],
     [

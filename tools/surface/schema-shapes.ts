@@ -17,6 +17,8 @@ export interface Schema {
   readonly minimum?: number;
   readonly maximum?: number;
   readonly default?: unknown;
+  /** An alternative that is listed for generators of clients, and comes only with another status. */
+  readonly "x-only-with-status"?: number;
 }
 
 export function shapeOfSchema(schema: Schema): Shape {
@@ -25,7 +27,7 @@ export function shapeOfSchema(schema: Schema): Shape {
   const values = "const" in schema ? [schema.const] : schema.enum;
   const alternatives =
     values?.map(literal) ??
-    (schema.anyOf ?? schema.oneOf)?.map(shapeOfSchema) ??
+    (schema.anyOf ?? schema.oneOf)?.filter((each) => !("x-only-with-status" in each)).map(shapeOfSchema) ??
     [schema.type ?? "unknown"].flat().map((type) => shapeOfType(type, schema));
   return oneOf(alternatives);
 }

@@ -63,6 +63,28 @@ test("a request that is sent again with its names in another order is no other r
   expect(await ask("/v1/transactions", request(["number", "key"]))).toMatchObject({ status: 200, json: first.json });
 });
 
+test("a key beyond ASCII is the same in the body and in a quoted header, and a repeat gets the first value", async () => {
+  const { json: begun } = await ask("/v1/transactions/begin", { key: "Zürich 🏔", keyAt: "bank-a" });
+  await ask(`/v1/transactions/${String(begun["transaction"])}/commit`, { value: 17 });
+  const repeat = (header: string) => ask("/v1/transactions/begin", { keyAt: "bank-a" }, { "Idempotency-Key": header });
+  for (const header of [Buffer.from('"Zürich 🏔"').toString("latin1"), String.raw`"Z\u00fcrich \ud83c\udfd4"`])
+    expect((await repeat(header)).json).toMatchObject({ transaction: begun["transaction"], value: 17 });
+  for (const header of ['"Zürich in Latin-1"', String.raw`"half a pair \ud83c"`])
+    expect((await repeat(header)).status).toBe(400);
+});
+
+test("what a generated client sends for a field that was not set is ignored, and a real value is not", async () => {
+  const submit = (more: object) =>
+    ask("/v1/transactions", { branches: [{ participant: "bank-a", operations: [{ sql: "SELECT ?", ...more }] }] });
+  const rowsOf = (rows: unknown) => ({ branches: [{ results: [{ rows }] }] });
+  expect((await submit({ parameters: [{ integer: "7", json: null }], arguments: {} })).json).toMatchObject(
+    rowsOf([[7]]),
+  );
+  expect((await submit({ parameters: [{ json: null }] })).json).toMatchObject(rowsOf([["null"]]));
+  expect((await submit({ parameters: [{ integer: "7", json: 8 }] })).status).toBe(400);
+  expect((await submit({ parameters: [7], arguments: { id: 8 } })).status).toBe(400);
+});
+
 test.each([
   ["an empty header", { "Idempotency-Key": "" }, {}],
   ["an empty text in the header", { "Idempotency-Key": '""' }, { key: "a" }],
@@ -218,7 +240,7 @@ interface Described {
   readonly responses: Readonly<Record<string, { readonly content: Readonly<Record<string, unknown>> }>>;
 }
 
-const most = (maximum: number) => ({ type: "integer", minimum: 0, maximum });
+const most = (maximum: number) => ({ type: "integer", format: "int64", minimum: 0, maximum });
 
 test("the description names every schema that it refers to, and what the server answers", async () => {
   const { json } = await ask("/openapi.json");
