@@ -16,15 +16,6 @@ import org.springframework.web.util.ContentCachingResponseWrapper;
 @Component
 @Order(Integer.MIN_VALUE)
 class NemconFilter extends HttpFilter implements BeanPostProcessor {
-  // The tables that earlier calls of the transaction have written, each with a number that grows when this one reads it.
-  private static final String READS_OF_UNSEEN = """
-      WITH held AS (SELECT * FROM pg_locks)
-      SELECT relid::regclass::text, seq_scan + coalesce(idx_scan, 0)
-        + (SELECT count(*) FROM held WHERE relation = relid AND pid = pg_backend_pid() AND mode <> 'RowExclusiveLock')
-      FROM pg_stat_xact_user_tables WHERE schemaname <> 'nemcon' AND relid IN (
-        SELECT used.relation FROM pg_prepared_xacts JOIN held own ON own.transactionid = transaction AND own.pid IS NULL
-          JOIN held used ON used.virtualtransaction = own.virtualtransaction AND used.pid IS NULL
-        WHERE starts_with(gid, substring(? FROM 'nc1:.*/')) AND used.mode IN ('RowExclusiveLock', 'AccessExclusiveLock'))""";
   private static final String KNOWN_TICKET =
       "SELECT id FROM nemcon.tickets WHERE starts_with(hash, encode(sha256(convert_to(?, 'UTF8')), 'hex'))";
   private final ThreadLocal<Part> current = new ThreadLocal<>();
@@ -65,7 +56,7 @@ class NemconFilter extends HttpFilter implements BeanPostProcessor {
           }
         }, held);
         if (part.holder != null) part.refuse("A local transaction was left open.");
-        if (part.failure == null && held.getStatus() < 500) part.prepare();
+        if (part.failure == null && held.getStatus() < 500) part.run(part.last);
       } finally {
         current.remove();
         db.rollback();
@@ -121,44 +112,32 @@ class NemconFilter extends HttpFilter implements BeanPostProcessor {
     Savepoint savepoint;
     String last, failure;
     int isolation, status = 500;
-    List<List<String>> readsOfUnseen;
     final Set<String> read = new HashSet<>();
 
     void join(Connection connection, String ticket) throws SQLException {
       db = connection;
       try {
-        last = run("SELECT nemcon.join(?)", ticket).get(0).get(0);
+        last = run("SELECT nemcon.join_checked(?)", ticket);
       } catch (SQLException error) {
         db.rollback();
-        if ("NC001".equals(error.getSQLState()) && run(KNOWN_TICKET, ticket).isEmpty()) status = 400;
+        if ("NC001".equals(error.getSQLState()) && run(KNOWN_TICKET, ticket) == null) status = 400;
         throw error;
       }
       isolation = db.getTransactionIsolation();
-      readsOfUnseen = run(READS_OF_UNSEEN, last);
     }
 
-    void prepare() throws SQLException {
-      if (!readsOfUnseen.isEmpty()) readsOfUnseen.removeAll(run(READS_OF_UNSEEN, last));
-      for (var table : readsOfUnseen) refuse("This call can't see what an earlier call wrote to " + table.get(0) + ".");
-      run(last);
-    }
-
-    List<List<String>> run(String sql, String... values) throws SQLException {
+    /** Returns the first value of the first row, or null. */
+    String run(String sql, String... values) throws SQLException {
       try (var statement = db.prepareStatement(sql)) {
         for (var at = 0; at < values.length; at++) statement.setString(at + 1, values[at]);
-        var rows = new ArrayList<List<String>>();
-        for (var result = statement.execute() ? statement.getResultSet() : null; result != null && result.next(); ) {
-          var row = new ArrayList<String>();
-          while (row.size() < result.getMetaData().getColumnCount()) row.add(result.getString(row.size() + 1));
-          rows.add(row);
-        }
-        return rows;
+        return statement.execute() && statement.getResultSet().next() ? statement.getResultSet().getString(1) : null;
       }
     }
 
     void fail(Throwable error) {
       var code = error instanceof SQLException sql ? "" + sql.getSQLState() : error.getClass().getSimpleName();
       var reason = code.matches("40001|40P01") ? "CONFLICT" : code.startsWith("NC") ? "TICKET_REFUSED" : "OPERATION_FAILED";
+      if (failure == null && code.equals("NC004")) failure = "INVALID_REQUEST " + error.getMessage().split("\n")[0];
       if (failure == null) failure = reason + " The request failed with " + code + ".";
     }
 
@@ -224,7 +203,7 @@ class NemconFilter extends HttpFilter implements BeanPostProcessor {
 
       /** A value that is written back to a locked row may stem from before the write of the lock's holder. */
       Object guarded(Statement statement, Method step, Object[] arguments) throws Throwable {
-        var timeout = run("SHOW lock_timeout; SAVEPOINT nemcon_guard; SET LOCAL lock_timeout = 1").get(0).get(0);
+        var timeout = run("SHOW lock_timeout; SAVEPOINT nemcon_guard; SET LOCAL lock_timeout = 1");
         try {
           var value = call(statement, step, arguments);
           run("SELECT set_config('lock_timeout', ?, true); RELEASE nemcon_guard", timeout);

@@ -1,11 +1,26 @@
-// A caller with the manual's Transact. Its arguments are the stock service's address and the id of an order.
-// PAGE: func Transact
+// The manual's caller, as a part of the program in gorm.go.
+package main
 
-func main() {
-	ctx, stockURL, id := context.Background(), os.Args[1], os.Args[2]
-	// PAGE: err := Transact
-	if err != nil {
-		fmt.Println(err)
-		os.Exit(1)
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"gorm.io/gorm"
+)
+
+type Order struct{ ID int }
+
+// call makes the order, and then its sale by a statement. It prints the order's id, or the error.
+func call(db *gorm.DB, stockURL, key string) {
+	ctx := context.Background()
+	request, _ := http.NewRequest("POST", stockURL, nil)
+	// PAGE: id, err := TransactValue
+	if err == nil {
+		err = Transact(ctx, "sale "+key, func(tx *Tx) error {
+			_, err := tx.Run("orders", Object{"sql": "INSERT INTO sale (id) VALUES (?)", "parameters": []any{key}})
+			return err
+		})
 	}
+	fmt.Print(id, " ", err)
 }

@@ -1,4 +1,4 @@
-// GORM as a service: see test/orm/service.ts.
+// GORM as a service: see test/orm/service.ts. The recipes are files beside it, and the caller is in caller.go.
 package main
 
 import (
@@ -11,16 +11,20 @@ import (
 
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
+	"gorm.io/gorm/clause"
 	"gorm.io/gorm/logger"
 )
-
-// PAGE: func Joined
 
 type Sale struct{ ID string }
 
 func (Sale) TableName() string { return "sale" }
 
-func handle(db *gorm.DB, request *http.Request, id string) error {
+type Account struct{ ID, Balance int }
+
+func (Account) TableName() string { return "account" }
+
+func withdraw(db *gorm.DB, request *http.Request, id int) error {
+	var account Account
 	// PAGE: err := Joined
 	return err
 }
@@ -29,6 +33,10 @@ func main() {
 	db, err := gorm.Open(postgres.Open(os.Args[1]), &gorm.Config{Logger: logger.Discard})
 	if err != nil {
 		panic(err)
+	}
+	if len(os.Args) > 2 {
+		call(db, os.Args[2], os.Args[3])
+		return
 	}
 	var fault string
 	db.Callback().Create().After("gorm:create").Register("fault", func(tx *gorm.DB) {
@@ -47,7 +55,15 @@ func main() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		fields := strings.Split(lines.Text(), "\t")
 		fault = fields[3]
-		if err := handle(db, &http.Request{Header: http.Header{"Nemcon-Ticket": {fields[1]}}}, fields[2]); err != nil {
+		switch ticket, sale := fields[1], (Sale{ID: fields[2]}); fault {
+		case "withdraw":
+			err = withdraw(db, &http.Request{Header: http.Header{"Nemcon-Ticket": {ticket}}}, 1)
+		case "take back":
+			err = Joined(db, ticket, func(tx *gorm.DB) error { return tx.Delete(&sale).Error })
+		default:
+			err = Joined(db, ticket, func(tx *gorm.DB) error { return tx.Create(&sale).Error })
+		}
+		if err != nil {
 			fmt.Printf("%q\n", err)
 		} else {
 			fmt.Println("ok")
