@@ -20,7 +20,8 @@ function outside(script: string, database = file): void {
 }
 
 beforeAll(async () => {
-  const patient = ["--times-vote-ms", String(LONG_MS)];
+  // A coordinator aborts what waits for a participant that answers no ping, and one test pauses a participant.
+  const patient = ["--times-vote-ms", String(LONG_MS), "--links-ping-timeout-ms", String(LONG_MS)];
   const flags = { coordinator: patient, participant: patient };
   cluster = await ReleaseCluster.open({ directory, coordinators: ["c"], databases: { shop: null, bank: null }, flags });
   for (const name of ["shop", "bank"]) outside("CREATE TABLE t (id TEXT PRIMARY KEY, a, b)", cluster.fileOf(name));
