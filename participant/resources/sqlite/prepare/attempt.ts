@@ -10,6 +10,7 @@ import { forUpdate, type Lock } from "../rows/locks.ts";
 import type { Changes, RowChange } from "../rows/redo.ts";
 import type { Rows } from "../rows/rows.ts";
 import { locksOfSearch, readColumn } from "../rows/search-locks.ts";
+import { BranchSize } from "../rows/size.ts";
 import type { Search } from "../statements/conditions.ts";
 import { failureOf, type Failure } from "../statements/failure.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
@@ -123,6 +124,7 @@ class Attempt {
   private readonly before: BranchSoFar;
   private readonly isInGroup: boolean;
   private readonly budget: ResultBudget;
+  private readonly size: BranchSize;
   private readonly touched: TouchedRows;
   private readonly marks: Marks;
   private readonly looked: Lock[] = [];
@@ -138,7 +140,8 @@ class Attempt {
     this.committed = committed;
     this.before = before;
     this.earlier = new EarlierRows(work, committed, before.changes);
-    this.touched = new TouchedRows(work, committed, this.earlier);
+    this.size = new BranchSize(this.earlier.index.bytes);
+    this.touched = new TouchedRows(work, committed, this.earlier, this.size);
     this.marks = new Marks(work, before.changes.marks, (table) => before.others.reservedBy(before.transaction, table));
     this.lastChanges = before.lastChanges;
     this.lastInsertRowid = before.lastInsertRowid;
@@ -256,9 +259,9 @@ class Attempt {
   private write(sql: string, { verb, target }: Statement, analysis: Analysis, bound: Bound): OperationResult {
     const { work } = this;
     const { capture, triggers } = work;
-    triggers.begin(analysis.recursion);
+    triggers.begin(analysis.recursion, this.size);
     const replacesUnseen = analysis.mayReplace && triggers.recursion === "off";
-    capture.begin(replacesUnseen, analysis.mayIgnore);
+    capture.begin(replacesUnseen, analysis.mayIgnore, this.size);
     try {
       const text = work.highestInsert(target ?? "") === null ? sql : analysis.numbered;
       const result = run(work, text, analysis, bound, this.budget);

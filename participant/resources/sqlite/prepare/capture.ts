@@ -2,12 +2,12 @@
 
 import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { Refusal } from "../../../sql/refusal.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { valuesHeld } from "../rows/held.ts";
 import { isSameImage } from "../rows/images.ts";
 import { keyColumnsOf, type PartialRow, searchesOfInsert, type RowStep } from "../rows/key-searches.ts";
 import { keyNames, type RowKey, type Rows } from "../rows/rows.ts";
+import { BranchSize, checkRowCount } from "../rows/size.ts";
 import type { Search } from "../statements/conditions.ts";
 import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
 
@@ -16,18 +16,6 @@ export interface Write extends RowStep {
   readonly table: Table;
   /** The row's own key before and after, as far as the row is there. */
   readonly keys: readonly RowKey[];
-}
-
-/** A branch keeps about a kilobyte of memory for each row, and its process does nothing else while it collects them. */
-const MOST_ROWS = 2_000_000;
-
-/** @throws Refusal */
-export function checkRowCount(rows: number): void {
-  if (rows > MOST_ROWS)
-    throw new Refusal(
-      "LIMIT_EXCEEDED",
-      `A branch on SQLite changes at most ${MOST_ROWS} rows. Change them in several transactions, or with your own connection.`,
-    );
 }
 
 /** A unique value that a row was given. */
@@ -60,6 +48,7 @@ export class Capture {
   searches: Search[] = [];
   private taken: Taken[] = [];
   private readonly tables: readonly Captured[];
+  private size = new BranchSize();
   private watchesReplace = false;
   private watchesInserts = false;
 
@@ -79,9 +68,9 @@ export class Capture {
     });
     define("nemcon_try", (captured, values) => {
       const { key, row } = rowIn(captured, values, 0);
-      this.searches.push(
-        ...searchesOfInsert(captured.table, captured.table.rowid === null ? null : (key[0] ?? null), row),
-      );
+      const searches = searchesOfInsert(captured.table, captured.table.rowid === null ? null : (key[0] ?? null), row);
+      this.size.addSearches(searches.length);
+      this.searches.push(...searches);
     });
     db.function("nemcon_watches_inserts", () => Number(this.watchesInserts));
     db.exec(this.tables.flatMap(triggersOf).join(";"));
@@ -93,7 +82,8 @@ export class Capture {
    * @param watchesReplace without `recursive_triggers`, rows that REPLACE deletes fire no trigger
    * @param watchesInserts an INSERT may meet a row without failing
    */
-  begin(watchesReplace: boolean, watchesInserts: boolean): void {
+  begin(watchesReplace: boolean, watchesInserts: boolean, size = new BranchSize()): void {
+    this.size = size;
     this.watchesReplace = watchesReplace;
     this.watchesInserts = watchesInserts;
     this.writes = [];
@@ -116,6 +106,7 @@ export class Capture {
       });
     }
     checkRowCount(this.writes.length);
+    this.size.addWrite(table);
   }
 
   /** The committed rows with a unique value that the statement has given to a row. REPLACE may have deleted them. */

@@ -27,6 +27,7 @@ import { isSame, keysOf, rowidKey } from "../rows/keys.ts";
 import { forUpdate, type Lock, rowLock, valueLock } from "../rows/locks.ts";
 import { changesAny, equalIn, parentsOf, searchesOfInsert } from "../rows/key-searches.ts";
 import { locksOfSearch } from "../rows/search-locks.ts";
+import { BranchSize } from "../rows/size.ts";
 import { finds } from "../rows/slices.ts";
 import { changedAt, type RowChange } from "../rows/redo.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
@@ -244,6 +245,8 @@ class PlannedAttempt {
   }
 
   run(operations: readonly DatabaseOperation[]): Done | Failed | null {
+    // A branch that has filled the heap goes on only by the way that refuses its writes.
+    if (this.earlier !== null) new BranchSize().add(this.earlier.bytes);
     let isForUpdate = false;
     let { lastChanges } = this.before;
     for (const operation of operations) {

@@ -8,9 +8,10 @@ import type { Lock } from "../rows/locks.ts";
 import type { Changes, RowChange } from "../rows/redo.ts";
 import { type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
 import { locksOfSearch } from "../rows/search-locks.ts";
+import { type BranchSize, bytesOfChange, checkRowCount } from "../rows/size.ts";
 import type { Search } from "../statements/conditions.ts";
 import type { Table } from "../statements/schema.ts";
-import { checkRowCount, type Write } from "./capture.ts";
+import type { Write } from "./capture.ts";
 import type { WorkConnection } from "./connection.ts";
 import type { EarlierRows } from "./earlier-rows.ts";
 
@@ -30,11 +31,13 @@ export class TouchedRows {
   private readonly work: WorkConnection;
   private readonly committed: Rows;
   private readonly earlier: EarlierRows;
+  private readonly size: BranchSize;
   private readonly touched = new Map<string, Touched>();
   /** Whether REPLACE may have deleted rows without a trigger. */
   private hasReplaced = false;
 
-  constructor(work: WorkConnection, committed: Rows, earlier: EarlierRows) {
+  constructor(work: WorkConnection, committed: Rows, earlier: EarlierRows, size: BranchSize) {
+    this.size = size;
     this.work = work;
     this.committed = committed;
     this.earlier = earlier;
@@ -78,6 +81,8 @@ export class TouchedRows {
       for (const search of this.passingSearches(touched, stride)) locks.push(...locksOfSearch(this.committed, search));
       if (own !== undefined && isSameImage(stride.before, row.after)) continue;
       if (own !== undefined) gone.add(own);
+      // The earlier change of the row is counted already.
+      this.size.add(bytesOfChange(table, row) - (own === undefined ? 0 : bytesOfChange(table, own)));
       changed.push(row);
     }
     const foreign = checkForeignKeys(rows, schema, checked);

@@ -10,6 +10,7 @@ import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { keyNames } from "../rows/rows.ts";
 import { keysOf } from "../rows/keys.ts";
+import { BranchSize } from "../rows/size.ts";
 import type { Schema, Table } from "../statements/schema.ts";
 import type { Recursion } from "../statements/settings.ts";
 import type { Search } from "../statements/conditions.ts";
@@ -28,6 +29,7 @@ export class UserTriggers {
   private readonly running: string[] = [];
   /** By their number in the calls. */
   private readonly plans: SearchPlans[] = [];
+  private size = new BranchSize();
   /** What the triggers of the last statement have searched. */
   searches: Search[] = [];
   recursion: Recursion = "other-rows";
@@ -50,7 +52,9 @@ export class UserTriggers {
     db.function("nemcon_enter", options, (...call: unknown[]) => this.running.push(this.idOf(call)));
     db.function("nemcon_leave", () => Number(this.running.pop() !== undefined));
     db.function("nemcon_search", options, (number: unknown, ...values: unknown[]) => {
-      this.searches.push(...searchesOf(this.plans[Number(number)]?.plans ?? [], values as SqlValue[]));
+      const searches = searchesOf(this.plans[Number(number)]?.plans ?? [], values as SqlValue[]);
+      this.size.addSearches(searches.length);
+      this.searches.push(...searches);
       return 0;
     });
   }
@@ -73,7 +77,8 @@ export class UserTriggers {
   }
 
   /** Before each statement. @param recursion null: it fires no triggers */
-  begin(recursion: Recursion | null): void {
+  begin(recursion: Recursion | null, size: BranchSize): void {
+    this.size = size;
     // A statement that failed did not leave the triggers that it was in.
     this.running.length = 0;
     this.searches = [];

@@ -5,6 +5,7 @@ import type { Schema, Table } from "../statements/schema.ts";
 import { keyOf } from "./keys.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import { type RowKey, rowKeyText } from "./rows.ts";
+import { bytesOfChange } from "./size.ts";
 import { finds, keysIn, valueAt } from "./slices.ts";
 
 /** The changes that each call makes from those before it share one index. */
@@ -41,6 +42,13 @@ export class ChangeIndex {
       if (table !== undefined) this.in(table).add(row);
     }
     this.rows = rows;
+  }
+
+  /** The memory that the rows take (size.ts). */
+  get bytes(): number {
+    let bytes = 0;
+    for (const table of this.tables.values()) bytes += table.bytes;
+    return bytes;
   }
 
   in(table: Table): TableChanges {
@@ -82,6 +90,7 @@ class TableChanges {
   /** The largest rowid that the branch has ever inserted. */
   private highest: bigint | null = null;
   deletes = 0;
+  bytes = 0;
 
   constructor(table: Table) {
     this.table = table;
@@ -143,6 +152,7 @@ class TableChanges {
   add(row: RowChange): void {
     this.byKey.set(rowKeyText(this.table, row.key), row);
     if (row.after === null) this.deletes += 1;
+    this.bytes += bytesOfChange(this.table, row);
     this.raiseHighest(row);
     for (const index of this.byColumn) this.enter(index, row);
   }
@@ -150,6 +160,7 @@ class TableChanges {
   remove(row: RowChange): void {
     this.byKey.delete(rowKeyText(this.table, row.key));
     if (row.after === null) this.deletes -= 1;
+    this.bytes -= bytesOfChange(this.table, row);
     for (const index of this.byColumn) for (const key of this.keysOf(index, row)) index.rows.get(key)?.delete(row);
   }
 
