@@ -70,6 +70,15 @@ test.each([
   ],
   ["SELECT 1 FROM c, (SELECT * FROM p WHERE id = 1 UNION SELECT 2, 2, 2) s WHERE up = s.id", "c; p id=1"],
   ["SELECT 1 FROM c, (SELECT n AS id FROM p WHERE id = 1) s WHERE up = s.id", "c; p id=1"],
+  ["SELECT 1 FROM c, (SELECT * FROM p WHERE id = 1) s, (SELECT 2 AS id) t WHERE up = t.id", "c; p id=1"],
+  ["SELECT 1 FROM c, (SELECT * FROM p WHERE id = 1), (SELECT 2 AS k) WHERE up = k", "c; p id=1"],
+  ["SELECT 1 FROM c, (SELECT * FROM (SELECT 2 AS id) t JOIN p ON p.id = 1) s WHERE up = s.id", "c; p id=1"],
+  ["SELECT 1 FROM c, (SELECT * FROM p JOIN w ON id = 1) s WHERE up = s.id", "c; p id=1; w"],
+  ["SELECT 1 FROM c, (SELECT n FROM p WHERE id = 1) s WHERE c.n = s.n", "c; p id=1"],
+  ["SELECT * FROM p JOIN c ON c.n = p.rowid WHERE name = 'b'", "p name=b; c n=2"],
+  ["SELECT * FROM p JOIN u ON u.a = p.name JOIN w ON z = u.a WHERE p.id = 1", "p id=1; u a=a; w"],
+  ["INSERT INTO c (n) SELECT n FROM p WHERE id = 1", "p id=1"],
+  ["SELECT * FROM p WHERE n = - 0x1 AND n = NULL", "p"],
   ["SELECT * FROM p, v WHERE p.id = 1", "unknown"],
   ["SELECT * FROM p WHERE id = 1 AND n = 1 OR n = 2", "p"],
   ["SELECT * FROM p WHERE -n = 1 AND NOT n = 1 AND 1 + n = 2 AND n = -0x1", "p"],
@@ -152,6 +161,11 @@ test.each([
   ["u", -1n, [-1n, "a", 1n], "u id=-1; u b=1; u b=1; u a=a"],
 ] as const)("an INSERT into %s with the rowid %s and the row %o searches %s", (name, rowid, row, expected) => {
   expect(show(searchesOfInsert(table(name), rowid, row))).toBe(expected);
+});
+
+test("a parameter of a comparison is the one at its place", () => {
+  const { plans } = planSearches(tokensOf("SELECT ? FROM p WHERE n = ? AND id = ?"), schema)!;
+  expect(show(searchesOf(plans, [1n, 2n, 3n]))).toBe("p n=2 id=3");
 });
 
 test("triggers pass only the columns of keys", () => {

@@ -98,6 +98,7 @@ test("slices overlap unless their values show that they can't", () => {
     [search(0, "=", ["b"]), { table, row }, true],
     [both("b", 2n), { table, row }, false],
     [search(ROWID, "=", ["7"]), { table, row }, true],
+    [search(ROWID, "=", [6n, 7n]), { table, row }, true],
     [search(ROWID, ">", [7n]), { table, row }, false],
     [search(2, "=", [5n]), { table, row }, true],
     [search(0, "=", [null]), { table, row }, false],
