@@ -48,7 +48,7 @@ export interface ServedRole<R extends Role> {
 }
 
 /** Keys that most starts need. --help lists all others under a heading of their own. */
-const main = ["node", "listen", "directory", "database", "journal", "coordinators", "cluster"];
+const main = ["node", "listen", "directory", "database", "journal", "coordinators", "cluster", "outbox"];
 
 /** @param usual the default that this command has instead of the role's; absent: it has none */
 function optionOf(key: Key, usual: string | undefined): Option {

@@ -104,6 +104,14 @@ groups:
           description: "nemcon messages --parked says why. Mend the cause and retry them, or drop them."
           runbook_url: operate/operations.md#nemconparkedmessages
 
+      - alert: NemconOutboxStuck
+        expr: nemcon_outbox_parked_rows > 0 or nemcon_outbox_lag_seconds > 60
+        for: 1m
+        annotations:
+          summary: "Rows stay in the outbox of {{ with $labels.node }}{{ . }}@{{ end }}{{ $labels.instance }}"
+          description: "The participant's log says why. Parked rows have negative ids."
+          runbook_url: operate/operations.md#nemconoutboxstuck
+
       # Only reasons count that another try could mend. A reason's counter appears at its first abort, and increase() misses
       # what it had then. That costs one scrape, since only aborts that go on fire this alert.
       - alert: NemconManyAborts

@@ -50,7 +50,10 @@ export interface OpenResource {
   /** Why the database takes no work, and for how long; null: it does. */
   readonly outage: () => { readonly why: string; readonly forMs: number } | null;
   /** null: the database is no SQL server. */
-  readonly server: Pick<SqlDatabase, "capacity" | "locksOf" | "outageCause" | "lackedGeneration"> | null;
+  readonly server: Pick<
+    SqlDatabase,
+    "capacity" | "locksOf" | "outageCause" | "lackedGeneration" | "replacements"
+  > | null;
   /** Absent: the database commits with the journal. */
   readonly wasCommitted?: ExternalResource["wasCommitted"];
   /** Absent: the database commits with the journal. */
@@ -294,7 +297,7 @@ function externalDatabase(
 }
 
 /** Each with its name, since a replica's certificate need not contain its address. */
-function linkedCoordinators({ links }: NodeHost): string[] {
+export function linkedCoordinators({ links }: NodeHost): string[] {
   return links
     .peers()
     .flatMap(({ node, role, up, address }) => (role === "coordinator" && up ? `${node}@${address}` : []));

@@ -12,6 +12,7 @@ import {
   type Renewal,
   type Renewed,
 } from "../runtime/journal/index.ts";
+import { settleOutbox } from "./outbox/restores.ts";
 import { NO_INHERITANCE, readInheritance, type Inheritance } from "./resources/external/inheritance.ts";
 import { isExternalJournal } from "./resources/external/journal-tables.ts";
 import { restoreJournalTables } from "./resources/external/restore.ts";
@@ -23,6 +24,8 @@ export interface Restored extends Renewed {
   /** Branches that could not be committed because another program has changed their rows, with details. */
   readonly damaged: ReadonlyMap<TransactionId, string>;
   readonly waiting?: readonly WaitingMessages[];
+  /** What the next start does with the rows of the participant's outbox; absent: it has none. */
+  readonly outbox?: WaitingChoice;
   /** For the report, under this key; absent: the database is embedded. */
   readonly inheritance?: Inheritance;
 }
@@ -49,7 +52,7 @@ export function restoreParticipant(
   undecided: ReadonlySet<TransactionId> = new Set(),
   waitingChoice: WaitingChoice = "deliver",
 ): Restored {
-  let found: Pick<Restored, "waiting"> = {};
+  let found: Pick<Restored, "waiting" | "outbox"> = {};
   const damaged = new Map<TransactionId, string>();
   const branches = copy.prepared.filter(({ transaction, redo }) => redo.length > 0 && commits.has(transaction));
   let external: Pick<Restored, "inheritance"> = {};
@@ -66,7 +69,8 @@ export function restoreParticipant(
   const renewed = restoreUnderNewName(copy, renewedWith, (database, renewJournal) => {
     const renew = (): void => {
       const waiting = settleWaiting(database, waitingChoice);
-      if (waiting.length > 0) found = { waiting };
+      const outbox = settleOutbox(database, waitingChoice);
+      found = { ...(waiting.length > 0 && { waiting }), ...(outbox !== null && { outbox }) };
       renewJournal();
     };
     if (isExternal || branches.length === 0) {

@@ -47,6 +47,7 @@ import { journalOf, openResource, parameterNamesFor, type OpenResource } from ".
 import { hostOf, isLoopback } from "../runtime/net/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
 import type { OfferedParticipant } from "./offered.ts";
+import { openOutbox } from "./outbox/index.ts";
 import { Participant } from "./participant.ts";
 
 export interface RunningParticipant extends RunningNode {
@@ -241,15 +242,9 @@ function partsOf(
   {
     participant,
     defined,
-    resource,
-    queries,
-    external,
-    outage,
-    server,
-    wasCommitted = () => false,
-    orphans,
     messaging,
     http: clientServices,
+    ...opened
   }: OpenResource & {
     readonly participant: Participant;
     readonly defined: DefinedOperations;
@@ -258,6 +253,8 @@ function partsOf(
   },
 ): Omit<ParticipantParts, "core" | "accepts" | "dials"> {
   const { node, log } = host;
+  const { resource, queries, external, outage, server, wasCommitted = () => false, orphans } = opened;
+  const outbox = openOutbox(host, config, opened, defined);
   const { rows, resultBytes: bytes } = config.limits;
   const names = [node, config.node];
   const reads = new ReadRequests({
@@ -360,11 +357,17 @@ function partsOf(
     ],
     http: (http) => httpOf(http, node, clientServices),
     operator,
-    metrics: () => description.metrics(),
+    metrics: () => [...description.metrics(), ...(outbox?.metrics() ?? [])],
     waiting: () => waitingTransactions(operated),
     isNeeded,
-    drain: () => participant.drain(),
-    serving: () => coordinators.dialConfigured(),
+    drain: () => {
+      outbox?.close();
+      return participant.drain();
+    },
+    serving: () => {
+      coordinators.dialConfigured();
+      void outbox?.run();
+    },
   };
 }
 

@@ -72,6 +72,8 @@ export type RestoredReport = CopyReport & {
   readonly damaged: readonly (readonly [transaction: string, detail: string])[];
   /** The messages that waited in the copy; absent: none did. */
   readonly waiting?: NonNullable<Restored["waiting"]>;
+  /** What the next start does with the rows of the participant's outbox; absent: it has none. */
+  readonly outbox?: NonNullable<Restored["outbox"]>;
   readonly reason: string;
   readonly restoredAt: string;
 };
@@ -122,13 +124,14 @@ export function carryOut(
 ): RestoredReport {
   const restoredAt = new Date().toISOString();
   const finished = (
-    renewed: Renewed & Pick<Restored, "waiting">,
+    renewed: Renewed & Pick<Restored, "waiting" | "outbox">,
     damaged: ReadonlyMap<string, string> = new Map(),
   ): RestoredReport => ({
     ...report,
     node: renewed.node,
     damaged: [...damaged],
     ...(renewed.waiting && { waiting: renewed.waiting }),
+    ...(renewed.outbox && { outbox: renewed.outbox }),
     reason,
     restoredAt,
   });

@@ -22,6 +22,7 @@ export async function checkParticipant(config: ParticipantConfig, isAlone = true
     } catch (error) {
       checks.push(failedBy("operations", error));
     }
+  if (config.outbox) checks.push(...(await checkOutbox(config)));
   if (!isUrl(config.database)) return checks;
   try {
     const { findings, unreachable } = await examineDatabase(config);
@@ -42,6 +43,15 @@ export async function checkParticipant(config: ParticipantConfig, isAlone = true
   } catch (error) {
     return [...checks, failedBy("database", error)];
   }
+}
+
+async function checkOutbox(config: ParticipantConfig): Promise<readonly Check[]> {
+  const { examineOutbox } = await import("../../participant/outbox/examine.ts");
+  // Another check reports a database that gives no answer.
+  return examineOutbox(config).then(
+    (why) => [why === null ? ok("outbox", String(config.outbox)) : failed("outbox", why, exit.configuration)],
+    () => [],
+  );
 }
 
 export async function checkConnections(participants: readonly ParticipantConfig[]): Promise<readonly Check[]> {

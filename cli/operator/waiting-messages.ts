@@ -12,7 +12,17 @@ export function waitingMessagesOption(): Option {
   ).choices(["park", "deliver"]);
 }
 
-export function waitingLines({ service, waiting = [] }: RestoredReport): string[] {
+const OUTBOX = {
+  park: "The rows of the outbox may have been sent since the backup, so the next start parks them under negative ids (docs/operate/recovery.md#messages-that-waited).",
+  deliver:
+    "The next start sends the rows of the outbox as new messages. Delete those that were sent since the backup first, or their consumers handle them again.",
+};
+
+export function waitingLines(report: RestoredReport): string[] {
+  return [...topicLines(report), ...(report.outbox === undefined ? [] : [OUTBOX[report.outbox]])];
+}
+
+function topicLines({ service, waiting = [] }: RestoredReport): string[] {
   return waiting.map(({ topic, consumer, count, isParked }) => {
     const messages = `${counted(count, "message", "messages")} of ${topic}`;
     if (consumer === "")

@@ -4,6 +4,7 @@
  * branch the statements or the function take the place of the call.
  */
 
+import { randomUUID } from "node:crypto";
 import { isAsyncFunction } from "node:util/types";
 import { z } from "zod";
 import { isError, NemconError, suggestion, withoutFileFormat } from "../../runtime/errors/index.ts";
@@ -18,6 +19,7 @@ import {
   type CallOperation,
   type ForgetOperation,
   type ParameterValue,
+  type SqlOperation,
   type SqlValue,
 } from "../../runtime/values/index.ts";
 import { isMistake, runFunction, type OperationFunction } from "./operation-functions.ts";
@@ -116,6 +118,7 @@ export interface DefinedOperationsOptions {
 export class DefinedOperations {
   private readonly participant: string;
   private readonly known: ReadonlyMap<string, Definition>;
+  private readonly lent = new Map<string, readonly DefinedStatement[]>();
   private readonly mayRun: Required<DefinedOperationsOptions>["mayRun"];
   private readonly onForget: Required<DefinedOperationsOptions>["onForget"];
   /** Whether callers may send statements of their own. */
@@ -170,7 +173,22 @@ export class DefinedOperations {
     return { ...work, operations: resolved };
   }
 
+  /**
+   * Lets the participant run its own statements through a coordinator, also where SQL is refused. They are an operation
+   * under a name that nobody can guess, until `use` has ended.
+   */
+  async lend(statements: readonly SqlOperation[], use: (call: CallOperation) => Promise<void>): Promise<void> {
+    const name = randomUUID();
+    const parts = statements.map((each, at) =>
+      at < statements.length - 1 ? { ...each, isPart: true as const } : each,
+    );
+    this.lent.set(name, parts);
+    await use({ kind: "call", name, arguments: {} }).finally(() => this.lent.delete(name));
+  }
+
   private operationsOf({ name, arguments: given }: CallOperation): readonly DatabaseOperation[] | RefusedOperation {
+    const lent = this.lent.get(name);
+    if (lent !== undefined) return lent;
     const defined = this.known.get(name);
     if (defined === undefined) {
       const meant = suggestion(name, [...this.known.keys()]);

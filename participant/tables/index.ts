@@ -17,7 +17,7 @@ export {
   type UndecidedChanges,
 } from "./branch.ts";
 export { MessageOrder, type OrderKey, type Release } from "./order.ts";
-export { lockOfKey, usedKey, type RefusedOperation, type RowLock } from "./operations.ts";
+export { lockOfKey, refusedMessage, usedKey, type RefusedOperation, type RowLock } from "./operations.ts";
 export {
   columnsOf,
   definitionsOf,

@@ -252,6 +252,12 @@ function longName(operation: Exclude<TableOperation, { kind: "ticket" }>): strin
   return `The name ${long.slice(0, 20)}… has ${long.length} characters, and it may have at most ${limits.nameLength}.`;
 }
 
+/** Why no transaction can send this message; null: one can. */
+export function refusedMessage(message: MessageOperation): RefusedOperation | null {
+  const long = longName(message);
+  return long === null ? refusedBody(message) : { reason: "LIMIT_EXCEEDED", detail: long };
+}
+
 /** Consumers read the body as JSON, however it came here. */
 function refusedBody({ topic, body }: MessageOperation): RefusedOperation | null {
   if (isTooDeep(body)) return { reason: "LIMIT_EXCEEDED", detail: `A message for ${topic}: ${TOO_DEEP}.` };

@@ -35,6 +35,10 @@ const DIRECTORY = "data";
 
 const MEANINGS: Readonly<Record<string, Partial<Key>>> = {
   directory: { description: "The directory that holds a folder for each node's journal.", standard: DIRECTORY },
+  outbox: {
+    description:
+      "The table whose committed rows become messages (docs/use/sidecar.md#sending): TABLE in every database, or NAME=TABLE,… in those that have one.",
+  },
   journal: {
     description:
       "The address (postgres://…) of a database for all journals. Processes with the same journal database take over from each other (docs/operate/production.md).",
@@ -71,8 +75,10 @@ export async function loadDatabases({
   const port = configured === 0 ? await freePort(host) : configured;
   const listen = formatAddress({ host, port });
   const coordinators = fromOwnMachine(listen);
+  const outboxes = readOutboxes(given.flags["outbox"] ?? given.environment["NEMCON_OUTBOX"] ?? "", urls);
   const participants = Array.from(urls, ([node, database]) => {
-    const flags = { ...flagsOf(node), database, listen, coordinators, ...(!isUrl(database) && { directory: "" }) };
+    const own = { database, ...(outboxes !== null && { outbox: outboxes.get(node) ?? "" }) };
+    const flags = { ...flagsOf(node), ...own, listen, coordinators, ...(!isUrl(database) && { directory: "" }) };
     return loadConfig("participant", { ...sources, flags, subject: `The configuration of ${node}` });
   });
   return { directory, coordinator: { ...coordinator, listen }, participants };
@@ -101,6 +107,21 @@ function readDatabases(written: readonly string[], environment: Environment): Ma
     databases.set(name, String(database));
   }
   return databases;
+}
+
+/** @returns the tables by the names of their databases; null: the setting is the same for all */
+function readOutboxes(setting: string, databases: ReadonlyMap<string, string>): Map<string, string> | null {
+  if (!setting.includes("=")) return null;
+  const outboxes = new Map<string, string>();
+  for (const text of setting.split(",")) {
+    const [, name = "", table = ""] = /^\s*([^=]*)=(.+)$/s.exec(text) ?? [];
+    if (!databases.has(name) || outboxes.has(name))
+      throw usage(
+        `--outbox has "${text}". Write TABLE, or NAME=TABLE at most once for each of ${[...databases.keys()].join(", ")}.`,
+      );
+    outboxes.set(name, table);
+  }
+  return outboxes;
 }
 
 /** @throws NemconError CONFIG_INVALID if several nodes can't share these settings */

@@ -16,6 +16,7 @@ const ours: readonly string[] = [
   "NEMCON_LOCK",
   "NEMCON_LOCK_AT",
   "NEMCON_PARTICIPANT",
+  "NEMCON_SUBSCRIPTION_TOKEN",
   "NEMCON_TOKEN",
   "NEMCON_URL",
 ];

@@ -86,6 +86,17 @@ function pragma(description: string): z.ZodOptional<typeof pragmaValue> {
   return pragmaValue.default("unset").describe(description) as z.ZodType as z.ZodOptional<typeof pragmaValue>;
 }
 
+const TABLE = "a table's name of letters, digits and underscores, perhaps after a schema's name and a dot";
+
+/** Its type is optional, like that of `keys.keepMs`. */
+const outbox = z
+  .string({ error: TABLE })
+  .regex(/^((\w+\.)?\w+)?$/, TABLE)
+  .default("")
+  .describe(
+    "A table into which the application inserts messages, and whose committed rows the participant moves into their topics (docs/use/sidecar.md#sending).",
+  ) as z.ZodType as z.ZodOptional<z.ZodString>;
+
 const keyRetention = retentionMilliseconds()
   .default(86_400_000)
   .describe(
@@ -175,6 +186,7 @@ export const participantSchema = z
     foreignKeys: pragma(
       "For SQLite: the pragma foreign_keys of the application's connections. If it is unset, it is on.",
     ),
+    outbox,
     times,
     limits: nodeLimits,
     messages,
@@ -182,7 +194,9 @@ export const participantSchema = z
     names,
     ...common,
   })
-  .superRefine(({ database, journal }, context) => {
+  .superRefine(({ database, journal, outbox: table = "" }, context) => {
+    if (table !== "" && databaseKindOf(database) === "application")
+      context.addIssue({ code: "custom", path: ["outbox"], message: "none, since an application has no tables" });
     const message = journal === "" ? null : lackingFor(journal, database);
     if (message !== null) context.addIssue({ code: "custom", path: ["journal"], message });
   })

@@ -2,6 +2,7 @@
 
 export {
   databaseKindOf,
+  type DatabaseKind,
   isGrpcAddress,
   isUrl,
   splitAddress,

@@ -68,6 +68,7 @@ const allowed: Readonly<Record<string, Row>> = {
       "test-databases.ts",
       // The command needs more of these than the package exports.
       "{server,database-probes,connection-budget}.ts",
+      "outbox/examine.ts",
       "tables/index.ts",
       "messaging/*",
       "resources/sqlite/{index,migration/drain}.ts",

@@ -74,6 +74,10 @@ const alerts: Readonly<Record<string, { readonly rings: readonly Case[]; readonl
     quiet: [{ nemcon_consumer_lag_seconds: "59x4 3600 0x4", nemcon_consumer_lag_messages: "100000x10" }],
   },
   NemconParkedMessages: { rings: [{ nemcon_parked_messages: "0x9 1" }], quiet: [{ nemcon_parked_messages: "0x10" }] },
+  NemconOutboxStuck: {
+    rings: [{ nemcon_outbox_lag_seconds: "0+60x10" }, { nemcon_outbox_parked_rows: "0x5 1x4" }],
+    quiet: [{ nemcon_outbox_lag_seconds: "59x4 3600 0x4", nemcon_outbox_parked_rows: "0x10" }],
+  },
   NemconManyAborts: {
     rings: [
       { [committed]: "0+75x10", [aborted("CONFLICT")]: "0+15x10", [aborted("TIMEOUT", ', node="b"')]: "0+10x10" },

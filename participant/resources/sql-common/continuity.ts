@@ -63,6 +63,8 @@ export class Continuity {
   mustAdvance = true;
   /** Whether the last comparison has found a database that lacks commits of this journal. */
   isReplaced = false;
+  /** How often `isReplaced` has become true. */
+  replacements = 0;
   private readonly options: ContinuityOptions;
   /** Confirmed commits whose marks were not seen since the server may have changed. */
   private unproven: readonly string[] = [];
@@ -99,7 +101,7 @@ export class Continuity {
     const theirs = (await this.numberOf(run, owner)) ?? (await this.register(run));
     const ours = journal.generation;
     if (theirs !== ours) this.mustAdvance = true;
-    this.isReplaced = theirs < ours;
+    this.noteReplaced(theirs < ours);
     if (theirs >= ours) this.refused = null;
     if (theirs === ours || theirs === ours + 1) return;
     const afresh =
@@ -146,6 +148,11 @@ export class Continuity {
   /** Whether `compare` would find nothing, and change nothing, if the database has this generation. */
   agreesWith(generation: number): boolean {
     return generation === this.options.journal.generation && this.unproven.length === 0 && !this.isReplaced;
+  }
+
+  private noteReplaced(isReplaced: boolean): void {
+    if (isReplaced && !this.isReplaced) this.replacements += 1;
+    this.isReplaced = isReplaced;
   }
 
   private async saveNumber(run: RunStatements, owner: string, number: number): Promise<void> {

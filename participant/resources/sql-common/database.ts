@@ -115,6 +115,11 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     return this.ownership.outageCause;
   }
 
+  /** How often this process has found a database that lacks commits. */
+  get replacements(): number {
+    return this.ownership.replacements;
+  }
+
   get lackedGeneration(): Ownership["lackedGeneration"] {
     return this.ownership.lackedGeneration;
   }

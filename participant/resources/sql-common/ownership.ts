@@ -61,6 +61,10 @@ export class Ownership {
     return this.isUnusable ? "unusable" : "";
   }
 
+  get replacements(): number {
+    return this.continuity.replacements;
+  }
+
   /** The generation that a replaced database has not reached; null: the database is not replaced. */
   get lackedGeneration(): Generation | null {
     const { owner, journal } = this.options;

@@ -6,6 +6,10 @@ export const notSimulated = [
     tests: ["test/integration/databases/test-cluster.test.ts"],
   },
   {
+    files: ["participant/outbox/"],
+    tests: ["test/integration/databases/outbox.test.ts", "test/system/outbox/"],
+  },
+  {
     files: ["client/", "runtime/values/enlisted-client.ts"],
     tests: ["test/client/", "test/integration/client/", "test/system/clients/client.test.ts"],
   },
