@@ -12,6 +12,8 @@ export interface CarryOptions {
   readonly signal: AbortSignal;
   /** Tells a person. */
   readonly note: (text: string) => void;
+  /** Called before the first message is asked for. Default: a note says what is carried. */
+  readonly onBegin?: () => void;
 }
 
 /** How long a batch's transaction may take, in milliseconds. */
@@ -60,7 +62,8 @@ export async function carry(client: Client, target: Target, options: CarryOption
   const first = await target.check();
   if (first.kind !== "accepted") onTrouble(first);
   ended.signal.throwIfAborted();
-  note(`Carrying ${topic} of ${at} to ${target.address}, as the consumer "${consumer}". Ctrl-C stops it.`);
+  if (options.onBegin !== undefined) options.onBegin();
+  else note(`Carrying ${topic} of ${at} to ${target.address}, as the consumer "${consumer}". Ctrl-C stops it.`);
   const consuming = { at, as: consumer, attempts, signal, onFailure, onNotice, most: target.most, timeoutMs: BATCH_MS };
   await client.consume(topic, consuming, async (messages, _transaction, late, batch) => {
     const startMs = performance.now();

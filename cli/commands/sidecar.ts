@@ -6,6 +6,7 @@ import { isUrl, splitAddress } from "../../runtime/values/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
+import { readSubscriptions } from "../sidecar/subscription.ts";
 
 /** Any free port, and the coordinator of `nemcon dev`. */
 const usual = { listen: "127.0.0.1:0", coordinators: "127.0.0.1:7410" };
@@ -19,9 +20,15 @@ export function define(command: Command, shell: Shell): void {
     .option(
       "--local <address>",
       "serve the application, by HTTP and for the library, at this loopback host:port; without a command, run until a signal arrives",
+    )
+    .option(
+      "--subscribe <at/topic=url>",
+      "post each message of a participant's topic to the application, as a CloudEvent and at least once; may be repeated",
+      (text: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), text],
     );
   withConfigOptions(command, "participant", usual).action(async (words: string[]) => {
-    const { local } = command.opts<{ readonly local?: string }>();
+    const { local, subscribe = [] } = command.opts<{ readonly local?: string; readonly subscribe?: string[] }>();
+    const subscribed = readSubscriptions(subscribe);
     if (words.length === 0 && local === undefined)
       throw usage(
         "Give a command, such as nemcon sidecar --database app.db -- python app.py, or --local 127.0.0.1:7400 for an application that runs by itself.",
@@ -31,13 +38,17 @@ export function define(command: Command, shell: Shell): void {
     const node = parse(isUrl(database) ? (splitAddress(database)?.database ?? "") : database).name;
     const config = configFrom(command, "participant", { ...usual, node });
     const { runBeside } = await import("../sidecar/run.ts");
-    await runBeside(shell, config, words, local);
+    await runBeside(shell, config, { command: words, localListen: local, subscribed });
   });
   withExamples(command, [
     ["nemcon sidecar --database app.db -- python app.py", "an application in any language, beside nemcon dev"],
     [
       "nemcon sidecar --node orders --database orders.db --coordinators 127.0.0.1:7410,127.0.0.1:7411 -- ./orders",
       "with its name in the cluster, and several coordinators",
+    ],
+    [
+      "nemcon sidecar --database app.db --outbox outbox --subscribe orders/placed=http://127.0.0.1:8080/events -- ./app",
+      "it sends by inserting into its table outbox, and gets the topic placed of the participant orders",
     ],
     ["nemcon sidecar --database app.db --local 127.0.0.1:7400", "for an application in another container of its pod"],
     [`nemcon sidecar --database app.db -- sh -c 'curl --silent $NEMCON_URL/readyz'`, "what an application sees"],

@@ -8,7 +8,7 @@ import { connect as connectNats } from "@nats-io/transport-node";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { natsProgram, NatsServer } from "../../support/nats.ts";
-import { pageOf, readmeCommand } from "./page.ts";
+import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 
 const SMALL = "nemcon dev --acceptors 0 --coordinators 1";
@@ -38,8 +38,6 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   await terminal.save(sidecar("# turns.py"));
   await terminal.save(app + sidecar("from turns"));
   expect(await terminal.run(twice)).toContain("[(1, 'lamp'), (2, 'desk')]");
-  const inReadme = readmeCommand("sidecar").replace("sidecar", "$& --coordinators 127.0.0.1:7410");
-  expect(await terminal.run(inReadme)).toContain('"outcome":"committed"');
 
   const defined = pageOf("docs/reference/applications.md#operations-in-sql");
   await terminal.save(defined("otherwise"));

@@ -1,0 +1,29 @@
+/**
+ * An application that consumes through an inbox table: `consumer.ts FILE PORT`. It loses its answer to some first
+ * deliveries after their commit, so the sidecar has to repeat them.
+ */
+
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
+import Database from "better-sqlite3";
+
+const [file, port] = process.argv.slice(2);
+const database = new Database(file, { timeout: 60_000 });
+database.pragma("synchronous = OFF");
+const note = database.prepare("INSERT INTO inbox VALUES (?) ON CONFLICT DO NOTHING");
+const apply = database.prepare("INSERT INTO effect VALUES (?, ?, ?)");
+const handle = database.transaction((id: string, { source, subject, data }: Record<string, string>) => {
+  const isNew = note.run(id).changes === 1;
+  if (isNew) apply.run(source, subject, data);
+  return isNew;
+});
+let handled = 0;
+
+createServer(async (request, response) => {
+  const event = (await json(request).catch(() => null)) as Record<string, string> | null;
+  if (event === null || request.headers["nemcon-token"] !== process.env["NEMCON_SUBSCRIPTION_TOKEN"])
+    return void response.writeHead(403).end();
+  const isNew = handle.immediate(String(request.headers["webhook-id"]), event);
+  if (isNew && (handled += 1) % 50 === 0) request.socket.destroy();
+  else response.end();
+}).listen(Number(port), "127.0.0.1");
