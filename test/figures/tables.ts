@@ -18,7 +18,8 @@ import { labelOf, spreadText, type ComparedResult, type DistanceRun } from "../.
 export const RUNS: Record<keyof Reports, string> = {
   production: "nemcon bench --shop --production",
   shop: "nemcon bench --shop",
-  events: "nemcon bench --events --rows 10000 --rounds 3",
+  events: "nemcon bench --events --rows 10000 --rounds 3 --only inbox,keyed,inbox-batches,consume,keyed-production",
+  outbox: "nemcon bench --events --rounds 3 --only outbox",
   postgres: "test/jta/run.ts 3",
   sqlite: "nemcon bench --rounds 3",
   application: "nemcon bench --only sqlite-plain,sqlite-orm,sqlite-mixed --rounds 3",
@@ -43,6 +44,7 @@ export interface Reports {
   production: Run & Parameters<typeof productionReporter.outline>[0];
   shop: Run<ShopResults>;
   events: Run & Parameters<typeof eventReporter.outline>[0];
+  outbox: Reports["events"];
   postgres: Run<PostgresResults> & { managers: Rate[] };
   sqlite: Run & Parameters<typeof sqliteOutline>[0];
   application: Run;
@@ -202,6 +204,7 @@ function headlineTable({ production, postgres, tpcc }: Reports): string {
 /** The blocks that need only the run of the same name. */
 export const SINGLE_BLOCKS = {
   tpcc: ({ tpcc }: Reports) => [sectionOf(tpccReporter.outline(tpcc)), figuresOf(tpcc)],
+  outbox: ({ outbox }: Reports) => [sectionOf(eventReporter.outline(outbox)), figuresOf(outbox)],
   application: ({ application }: Reports) => [figuresOf(application, /^sqlite-/)],
 };
 
@@ -235,6 +238,7 @@ export function blocksOf(reports: Reports): Record<string, string> {
     log: [sectionOf(replicasOutline(log), "The log's size")],
     sqlite: [sectionOf(sqliteOutline(sqlite))],
     application: SINGLE_BLOCKS.application(reports),
+    outbox: SINGLE_BLOCKS.outbox(reports),
     tpcc: SINGLE_BLOCKS.tpcc(reports),
     console: [figuresOf(sqlite, /^console/)],
     faults: [faultsTable(faults)],

@@ -13,8 +13,9 @@ import type { StartedWorker } from "../processes/processes.ts";
 import { processCpuMs } from "../processes/usage.ts";
 import { closeBooks, ENTRIES } from "../shop/books.ts";
 import { eventReporter, PROCESSES, type CpuByProcess, type EventMeasurement, type EventResults } from "./figures.ts";
+import { outboxStep } from "./outbox.ts";
 import type { EventServicePlan } from "./service.ts";
-import { EVENTS_IN_FLIGHT, eventWays, type EventTurn, type EventWay } from "./ways.ts";
+import { EVENTS_IN_FLIGHT, eventWays, OUTBOX, type EventTurn, type EventWay } from "./ways.ts";
 
 /** Neither old rows nor old keys are deleted during a run. */
 const INBOX = "CREATE TABLE inbox (id text PRIMARY KEY, received timestamptz NOT NULL DEFAULT now())";
@@ -37,7 +38,7 @@ interface EventDeployment {
 }
 
 export const eventsBenchmark: Benchmark<EventResults> = {
-  parts: new Map(Object.entries(eventWays).map(([way, { title }]) => [way, title])),
+  parts: new Map(Object.entries({ ...eventWays, outbox: OUTBOX }).map(([way, { title }]) => [way, title])),
   profiledPart: (only) => ["keyed", "consume", ...only].find((way) => only.has(way)) ?? "keyed",
   measure: (run) => withServers(run, (servers) => withStage(run, "events", (stage) => measure(stage, servers))),
   ...eventReporter,
@@ -45,6 +46,16 @@ export const eventsBenchmark: Benchmark<EventResults> = {
 
 async function measure(stage: Stage, servers: BenchDatabases): Promise<EventResults> {
   const ways = (Object.keys(eventWays) as EventWay[]).filter((way) => stage.only.has(way));
+  const measurements = ways.length === 0 ? [] : await measureWays(stage, servers, ways);
+  if (!stage.only.has("outbox") || stage.signal.aborted) return { measurements };
+  return { measurements, drains: await runRounds(stage, [await outboxStep(stage, servers)]) };
+}
+
+async function measureWays(
+  stage: Stage,
+  servers: BenchDatabases,
+  ways: readonly EventWay[],
+): Promise<EventMeasurement[]> {
   const deployments = await Promise.all(ways.map((way) => deploy(stage, servers, way)));
   const compare = (subjects: readonly EventDeployment[], round: number, seconds: number): Promise<EventMeasurement[]> =>
     inTurns(subjects, (each) => Promise.resolve(turnsOf(each, round)), {
@@ -60,7 +71,7 @@ async function measure(stage: Stage, servers: BenchDatabases): Promise<EventResu
     run: () => compare([each], 0, warmEvents / eventWays[each.way].perSecond),
   }));
   const step = { title: ways.join(", "), run: (round: number) => compare(deployments, round, stage.seconds) };
-  return { measurements: await runRounds(stage, [step], warmUp) };
+  return runRounds(stage, [step], warmUp);
 }
 
 /** Ways share only the PostgreSQL server. */

@@ -1,6 +1,7 @@
 /** What `nemcon bench --events` has measured, its figures and its table. */
 
 import {
+  atLeast,
   atMost,
   byRound,
   judged,
@@ -11,7 +12,7 @@ import {
 } from "../report/figures.ts";
 import type { Reporter, ReportOutline } from "../report/report.ts";
 import { median, ranged } from "../report/tables.ts";
-import { BATCH, EVENTS_IN_FLIGHT, eventWays, type EventWay } from "./ways.ts";
+import { BATCH, EVENTS_IN_FLIGHT, eventWays, OUTBOX, type EventWay } from "./ways.ts";
 
 export const PROCESSES = ["service", "coordinator", "participant", "database"] as const;
 export type CpuByProcess = Record<(typeof PROCESSES)[number], number>;
@@ -23,8 +24,18 @@ export interface EventMeasurement extends AnswerCheck {
   readonly cpuMsPerEvent: Readonly<CpuByProcess>;
 }
 
+export interface DrainMeasurement extends AnswerCheck {
+  readonly round: number;
+  readonly writtenPerSecond: number;
+  readonly movedPerSecond: number;
+  /** The participant's resident memory after the round. */
+  readonly participantMiB: number;
+}
+
 export interface EventResults {
   readonly measurements: readonly EventMeasurement[];
+  /** Absent: the part `outbox` has not run. */
+  readonly drains?: readonly DrainMeasurement[];
 }
 
 export const eventReporter: Reporter<EventResults> = {
@@ -34,6 +45,12 @@ export const eventReporter: Reporter<EventResults> = {
       overInbox(results, "keyed", null),
       overInbox(results, "consume", 1),
       overInbox(results, "keyed-production", null),
+      {
+        name: "outbox-drain",
+        meaning: `rows a second that the mover takes from a backlog in PostgreSQL, divided by those that ${OUTBOX.writers} writers commit one by one`,
+        goal: atLeast(1),
+        rounds: (results.drains ?? []).map((each) => each.movedPerSecond / each.writtenPerSecond),
+      },
     ];
     return judged(
       drafts.filter(({ rounds }) => rounds.length > 0),
@@ -43,8 +60,11 @@ export const eventReporter: Reporter<EventResults> = {
   outline,
 };
 
-function checks({ measurements }: EventResults): NamedCheck[] {
-  return measurements.map((each) => ({ ...each, name: each.way }));
+function checks({ measurements, drains = [] }: EventResults): NamedCheck[] {
+  return [
+    ...measurements.map((each) => ({ ...each, name: each.way })),
+    ...drains.map((each) => ({ ...each, name: "outbox" })),
+  ];
 }
 
 function totalMs({ cpuMsPerEvent }: EventMeasurement): number {
@@ -75,6 +95,12 @@ function outline(results: EventResults): ReportOutline {
     ],
   );
   const [ofBatches] = ranged(cpuRatios(results, "consume", "inbox-batches"), "", 2);
+  const drained = (results.drains ?? []).map((each) => [
+    String(each.round),
+    ...[each.compared, each.writtenPerSecond, each.movedPerSecond, each.participantMiB].map((value) =>
+      median([value], 0, Number),
+    ),
+  ]);
   return {
     title: "Benchmarks of events",
     about: `Each event updates a row and inserts a row in PostgreSQL. ${EVENTS_IN_FLIGHT} events are in flight, or ${BATCH.inFlight} batches of up to ${BATCH.events}.`,
@@ -83,7 +109,11 @@ function outline(results: EventResults): ReportOutline {
         title: "What an event costs",
         tables: [{ head: ["way", "events/s", "min – max", "ms of CPU", ...PROCESSES], rows }],
       },
-    ],
+      {
+        title: "An outbox's backlog",
+        tables: [{ head: ["round", "rows", "written/s", "moved/s", "MiB of the participant"], rows: drained }],
+      },
+    ].filter(({ tables }) => tables.some((table) => table.rows.length > 0)),
     lessons: { "events-consume": `Against an inbox table that also works in batches, the ratio is ${ofBatches}.` },
   };
 }

@@ -8,7 +8,7 @@ import { enlist } from "../../../orm/index.ts";
 import { ADD } from "../databases/accounts.ts";
 import { inTransaction } from "../databases/service.ts";
 import { reach } from "../load/turns.ts";
-import { BATCH, EVENTS_IN_FLIGHT, type EventTurn, type EventWay } from "./ways.ts";
+import { BATCH, EVENTS_IN_FLIGHT, OUTBOX, type Backlog, type EventTurn, type EventWay } from "./ways.ts";
 
 export interface EventServicePlan {
   readonly url: string;
@@ -122,6 +122,27 @@ export const methods = {
 
   open: (plan: EventServicePlan): void => {
     opened = openService(plan);
+  },
+
+  /** Commits each row alone. @returns how long that took, in milliseconds */
+  fillOutbox: async ({ url, table, topic, rows }: Backlog): Promise<number> => {
+    const pool = new Pool({ connectionString: url, max: OUTBOX.writers });
+    const insert = { name: table, text: `INSERT INTO ${table} (topic, message_key, body) VALUES ($1, $2, $3)` };
+    let next = 0;
+    const write = async (session: PoolClient): Promise<void> => {
+      while (next < rows) {
+        const body = { id: hash("md5", String(next)), number: next, account: next % 1_000 };
+        next += 1;
+        await session.query({ ...insert, values: [topic, String(body.account), JSON.stringify(body)] });
+      }
+      session.release();
+    };
+    const sessions = await Promise.all(Array.from({ length: OUTBOX.writers }, () => pool.connect()));
+    const startMs = performance.now();
+    await Promise.all(sessions.map(write));
+    const elapsedMs = performance.now() - startMs;
+    await pool.end();
+    return elapsedMs;
   },
 
   /** Makes a turn's events, as their sender would. This is not measured. */

@@ -29,3 +29,12 @@ export interface EventTurn {
   readonly first: number;
   readonly count: number;
 }
+
+export const OUTBOX = { title: "the mover of an outbox table, with a backlog", rows: 100_000, writers: 8 } as const;
+
+export interface Backlog {
+  readonly url: string;
+  readonly table: string;
+  readonly topic: string;
+  readonly rows: number;
+}

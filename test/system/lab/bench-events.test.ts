@@ -11,16 +11,17 @@ test.skipIf(isMissing("postgres"))(
   async () => {
     const { code, stdout, stderr } = await nemconAlone("bench --events --quick --rows 1000 --json".split(" "));
     expect(code, stdout + stderr).toBe(0);
-    const { verdict, figures, measurements } = JSON.parse(stdout) as BenchReport<EventResults>;
+    const { verdict, figures, measurements, drains } = JSON.parse(stdout) as BenchReport<EventResults>;
     const costs = (way: string) => Object.values(measurements.find((each) => each.way === way)!.cpuMsPerEvent);
     const total = (way: string) => costs(way).reduce((a, b) => a + b);
     expect([verdict, measurements.length]).toEqual(["valid", 5]);
     expect(Math.min(...costs("keyed"))).toBeGreaterThan(0);
-    expect(figures).toMatchObject(
-      ["keyed", "consume", "keyed-production"].map((way) => ({
+    expect(figures).toMatchObject([
+      ...["keyed", "consume", "keyed-production"].map((way) => ({
         name: `events-${way}`,
         rounds: [total(way) / total("inbox")],
       })),
-    );
+      { name: "outbox-drain", target: 1, rounds: [drains![0]!.movedPerSecond / drains![0]!.writtenPerSecond] },
+    ]);
   },
 );
