@@ -130,6 +130,33 @@ export function randomTrap(dice: Dice): RandomStatement[][] {
   return dice.chance(0.7) ? [[randomWork(dice, "read")]] : [[randomWork(dice)], [randomWork(dice)]];
 }
 
+/** More tables, for `RARE_TRAPS`. */
+export const RARE_SCHEMA = `CREATE TABLE tally (n INTEGER);
+  CREATE TRIGGER tallies AFTER INSERT ON tally BEGIN UPDATE tally SET n = (SELECT total(n) FROM v); END;
+  CREATE TABLE seat (id INTEGER PRIMARY KEY, name UNIQUE CHECK (1)); INSERT INTO seat VALUES (1, 'a'), (2, 'b');`;
+
+const CHANGE = "UPDATE c SET n = 2 WHERE id = 3";
+
+/** What random work seldom meets: the calls of a branch, and a write that must not get past its locks. */
+export const RARE_TRAPS: readonly (readonly [calls: readonly string[], write: string])[] = [
+  [["SELECT * FROM p RIGHT JOIN c ON c.id = 1 AND p.id = 1 ORDER BY c.id"], CHANGE],
+  [["SELECT c.id FROM p JOIN c USING (n) WHERE p.id = 1 ORDER BY 1"], CHANGE],
+  [
+    ["SELECT p.id FROM p LEFT JOIN c ON c.up = p.id WHERE p.id = 3 AND c.id IS NULL"],
+    "INSERT INTO c (id, up) VALUES (9, 3)",
+  ],
+  [["INSERT INTO tally VALUES (0)", "SELECT * FROM tally"], CHANGE],
+  // Without the first row, the second update fails, and the second row can't be put back.
+  [
+    [
+      "UPDATE seat SET name = 'x' WHERE id = 1",
+      "UPDATE seat SET name = 'a' WHERE id = 2",
+      "SELECT * FROM seat WHERE id = 2",
+    ],
+    "INSERT INTO seat VALUES (3, 'a')",
+  ],
+];
+
 /** A call that reads its rows only within a trigger. */
 export const TRIGGER_TRAP = [
   ["INSERT INTO copy (least) VALUES (2)", "SELECT * FROM copy"].map((statement) => ({ statement, parameters: [] })),

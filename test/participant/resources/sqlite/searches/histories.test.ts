@@ -4,13 +4,21 @@
  */
 
 import SqliteDatabase from "better-sqlite3";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { SqlValue } from "../../../../../runtime/values/index.ts";
 import { byTier, firstSeed } from "../../../../support/counts.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { Dice, type RandomStatement } from "../generate.ts";
 import { showResult } from "../plain.ts";
-import { AUTOMATIC, randomSchema, randomTrap, randomWork, TRIGGER_TRAP } from "./generate-searches.ts";
+import {
+  AUTOMATIC,
+  RARE_SCHEMA,
+  RARE_TRAPS,
+  randomSchema,
+  randomTrap,
+  randomWork,
+  TRIGGER_TRAP,
+} from "./generate-searches.ts";
 
 const seeds = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 3, ci: 20, soak: 400 }));
 const STEPS = 50;
@@ -35,9 +43,9 @@ class History {
   private readonly open = new Map<string, Open>();
   private last = 0;
 
-  constructor(seed: number) {
+  constructor(seed: number, moreSchema = "") {
     this.dice = new Dice(seed);
-    const schema = randomSchema(this.dice);
+    const schema = randomSchema(this.dice) + moreSchema;
     const recursiveTriggers = this.dice.one(["on", "off"] as const);
     const pragma = `PRAGMA recursive_triggers = ${recursiveTriggers};`;
     this.lines.push(`seed ${seed}`, pragma + schema);
@@ -86,6 +94,17 @@ class History {
       this.restart();
     }
     this.compareOrders();
+  }
+
+  /** One branch with a call for each text, and one write beside it. @returns the count of calls of each branch that stayed open */
+  trap(texts: readonly string[], write: string): number[] {
+    const holder = id((this.last += 1));
+    for (const statement of texts) this.call(holder, false, [{ statement, parameters: [] }]);
+    this.call(id((this.last += 1)), false, [{ statement: write, parameters: [] }]);
+    this.compareOrders();
+    const counts = Array.from(this.open.values(), ({ calls }) => calls.length);
+    for (const transaction of this.open.keys()) this.end(transaction, false);
+    return counts;
   }
 
   private compareOrders(): void {
@@ -217,3 +236,9 @@ test(
     expect(overlaps).toBeGreaterThan((seeds * DUELS * PROBES) / 4);
   },
 );
+
+test("a rare search keeps away the write that would change its answer", () => {
+  const history = new History(firstSeed, RARE_SCHEMA);
+  onTestFinished(() => history.close());
+  for (const [calls, write] of RARE_TRAPS) expect([calls, history.trap(calls, write)]).toEqual([calls, [calls.length]]);
+});
