@@ -218,7 +218,7 @@ export class Analyst {
       throw refused(
         `${virtual} is a virtual table: what a branch reads there can't be locked. Read it with a query outside the transaction.`,
       );
-    if (names.some((name) => /^(pragma_|dbstat$|sqlite_)/.test(name)))
+    if (names.some((name) => /^(pragma_\w+|dbstat|sqlite_\w+)$/.test(name) && !SCHEMA_TABLES.test(name)))
       throw refused("A branch may not read pragmas or SQLite's own tables: nothing there can be locked.");
   }
 
@@ -229,6 +229,9 @@ export class Analyst {
     }
   }
 }
+
+/** These show only the schema, which libraries inspect within their first request. A migration aborts open branches. */
+const SCHEMA_TABLES = /^(sqlite_(schema|master)|pragma_((table|index)_x?info|(index|foreign_key)_list))$/;
 
 function readBy(program: Program | undefined): string[] {
   return program === undefined ? [] : [...program.scanned, ...program.searched];
