@@ -18,6 +18,7 @@ import type { Analysis } from "../statements/reads.ts";
 import { type ColumnReader, searchesOf } from "../statements/searches.ts";
 import type { Statement } from "../statements/statement.ts";
 import { callFunction } from "./call-function.ts";
+import type { Table } from "../statements/schema.ts";
 import type { WorkConnection } from "./connection.ts";
 import { EarlierRows } from "./earlier-rows.ts";
 import { Marks } from "./marks.ts";
@@ -61,6 +62,8 @@ export interface Others {
   reservedBy(self: TransactionId, table: string): bigint;
   /** The largest rowid that one of them inserts into the table; null where there is none. */
   highestInsert(self: TransactionId, table: string): bigint | null;
+  /** How many rowids an automatic one leaves free below it, for the inserts of other programs. */
+  rowidGap(table: Table): bigint;
 }
 
 /** What a branch brings along. */
@@ -146,6 +149,7 @@ class Attempt {
     this.lastChanges = before.lastChanges;
     this.lastInsertRowid = before.lastInsertRowid;
     work.highestInsert = (table) => before.others.highestInsert(before.transaction, table);
+    work.rowidGap = (table) => before.others.rowidGap(table);
   }
 
   /** @param wanted earlier rows that are put back first */
@@ -263,7 +267,7 @@ class Attempt {
     const replacesUnseen = analysis.mayReplace && triggers.recursion === "off";
     capture.begin(replacesUnseen, analysis.mayIgnore, this.size);
     try {
-      const text = work.highestInsert(target ?? "") === null ? sql : analysis.numbered;
+      const text = work.choosesRowids(target ?? "") ? analysis.numbered : sql;
       const result = run(work, text, analysis, bound, this.budget);
       this.lastChanges = result.rowsAffected;
       if (verb === "insert" && this.hasRowid(target) && result.rowsAffected > 0)

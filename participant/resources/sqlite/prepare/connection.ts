@@ -5,7 +5,7 @@ import type Database from "better-sqlite3";
 import { WriteLock } from "../../../../runtime/write-turns/index.ts";
 import { Rows } from "../rows/rows.ts";
 import { Analyst, type AnalystOptions } from "../statements/reads.ts";
-import { firesInBranches, type Schema, schemaVersion } from "../statements/schema.ts";
+import { firesInBranches, type Schema, schemaVersion, type Table } from "../statements/schema.ts";
 import { addBareTables } from "./bare-tables.ts";
 import { Capture } from "./capture.ts";
 import { UserTriggers } from "./user-triggers.ts";
@@ -38,6 +38,7 @@ export class WorkConnection {
   version: number | null = null;
   /** Gives the largest rowid that other branches than the running one insert into a table. */
   highestInsert: (table: string) => bigint | null = () => null;
+  rowidGap: (table: Table) => bigint = () => 0n;
   /** Those of the analyst, which only compile, and `db`. */
   private readonly connections: Database.Database[] = [];
   private readonly withGuards: Set<Database.Database>;
@@ -69,10 +70,22 @@ export class WorkConnection {
     }
   }
 
-  /** @returns null: SQLite's own choice is past the other branches' rowids */
+  /** Whether SQLite's own choice of a rowid could meet another branch's, or another program's next one. */
+  choosesRowids(table: string): boolean {
+    return this.highestInsert(table) !== null || this.gapIn(table) > 0n;
+  }
+
+  private gapIn(id: string): bigint {
+    const table = this.schema.tables.get(id);
+    return table === undefined ? 0n : this.rowidGap(table);
+  }
+
+  /** @returns null: SQLite's own choice will do */
   private rowidAfter(table: string, largest: bigint | null): bigint | null {
-    const taken = this.highestInsert(table);
-    return taken !== null && taken > (largest ?? 0n) && taken < LAST_ROWID ? taken + 1n : null;
+    const own = largest ?? 0n;
+    const taken = this.highestInsert(table) ?? own;
+    const passed = (taken > own ? taken : own) + this.gapIn(table);
+    return passed > own && passed < LAST_ROWID ? passed + 1n : null;
   }
 
   private connect(foreignKeys: "on" | "off"): Database.Database {

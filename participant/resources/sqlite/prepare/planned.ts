@@ -391,9 +391,10 @@ class PlannedAttempt {
     // A deleted row's rowid may be free again.
     if (changed?.hasDeleted === true) throw beyond;
     pass(changed?.highest ?? null);
+    const passed = (typeof highest === "bigint" ? highest : 0n) + others.rowidGap(table);
     // Past the last one SQLite draws at random.
-    if (highest === 2n ** 63n - 1n) throw beyond;
-    return typeof highest === "bigint" ? highest + 1n : 1n;
+    if (passed >= 2n ** 63n - 1n) throw beyond;
+    return passed + 1n;
   }
 
   /** @throws beyond where another row has one of its unique values, or may have it within this branch */

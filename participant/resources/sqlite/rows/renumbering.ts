@@ -15,6 +15,11 @@ import type { Rows } from "./rows.ts";
 
 const LAST_ROWID = 2n ** 63n - 1n;
 
+/** Whether the table has a rowid beside its declared primary key. */
+export function hasHiddenRowid({ rowid, rowidColumn, primaryCollations }: Table): boolean {
+  return rowid !== null && rowidColumn === null && primaryCollations.length > 0;
+}
+
 /** Lasts for one look at a new schema. */
 export class Renumbering {
   private readonly schema: Schema;
@@ -69,8 +74,7 @@ export class Renumbering {
 
   private withHiddenRowid(id: string): Table | null {
     const table = this.schema.tables.get(id);
-    const isHidden = table !== undefined && table.rowid !== null && table.rowidColumn === null;
-    return isHidden && table.primaryCollations.length > 0 ? table : null;
+    return table !== undefined && hasHiddenRowid(table) ? table : null;
   }
 
   /** @param places where the row's images have the primary key @returns null: it keeps its rowid */
