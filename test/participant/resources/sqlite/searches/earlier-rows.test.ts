@@ -1,7 +1,7 @@
 /** A statement notices each earlier row of its branch that it would notice on a plain connection, although only some are put back. */
 
 import SqliteDatabase from "better-sqlite3";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { Bench, id, resultsOf, sql } from "../bench.ts";
 
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, u UNIQUE, n CHECK (1)); CREATE TABLE other (n);
@@ -10,13 +10,18 @@ const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, u UNIQUE, n CHECK (1)); 
   CREATE TABLE kind (id INTEGER PRIMARY KEY); CREATE TABLE tag (kind INTEGER REFERENCES kind ON DELETE CASCADE); INSERT INTO kind VALUES (1);
   CREATE TRIGGER sum AFTER UPDATE OF n ON c BEGIN UPDATE p SET n = n + 1 WHERE id = NEW.p; END;
   CREATE TRIGGER anew AFTER DELETE ON w BEGIN DELETE FROM t WHERE id = 9; INSERT INTO t (u) VALUES ('x'); INSERT INTO t VALUES (9, 'y'); END;
+  CREATE TABLE owner (id INTEGER PRIMARY KEY, u UNIQUE); CREATE TABLE pet (owner INTEGER REFERENCES owner ON DELETE CASCADE);
+  CREATE TABLE badge (id INTEGER PRIMARY KEY, u UNIQUE); INSERT INTO owner VALUES (1, 'a'); INSERT INTO badge VALUES (9, 'a');
+  CREATE TRIGGER owns AFTER INSERT ON owner BEGIN SELECT 1; END; CREATE TRIGGER earns AFTER INSERT ON badge BEGIN SELECT 1; END;
+  CREATE TRIGGER moves AFTER UPDATE ON other BEGIN
+    UPDATE t SET id = 3 WHERE id = 9; INSERT INTO t (u) VALUES ('x'); UPDATE t SET id = 9 WHERE id = 3; END;
   INSERT INTO p VALUES (1, 'a', 0), (2, 'b', 0); INSERT INTO c VALUES (1, 1, NULL); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (9, 'c');`;
-const LOOKS = ["p", "c", "t", "w"].map((table) => `SELECT * FROM ${table}`);
+const LOOKS = ["p", "c", "t", "w", "owner", "pet", "badge"].map((table) => `SELECT * FROM ${table}`);
 
 describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTriggers) => {
   const bench = new Bench(SCHEMA, "cheapest", "refused", { recursiveTriggers });
   const plain = new SqliteDatabase(":memory:").exec(`${SCHEMA} PRAGMA recursive_triggers = ${recursiveTriggers}`);
-  bench.run(id(9), sql("SELECT 1 FROM p, c, t, w, other, kind, tag"));
+  bench.run(id(9), sql("SELECT 1 FROM p, c, t, w, other, kind, tag, owner, pet, badge"));
   afterAll(() => [bench, plain].forEach((each) => void each.close()));
 
   function onPlain(text: string) {
@@ -50,6 +55,12 @@ describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTr
     "UPDATE t SET u = 'x' WHERE id = 1; REPLACE INTO t VALUES (7, 'a'); UPDATE t SET u = 'b2' WHERE id = 2; UPDATE t SET u = 'b' WHERE id = 2",
     "INSERT INTO c VALUES (5, 2, NULL); REPLACE INTO p VALUES (2, 'x', 0)",
     "INSERT INTO c VALUES (5, 2, NULL); DELETE FROM p WHERE id = 2; INSERT INTO c VALUES (6, 2, NULL)",
+    "INSERT INTO t VALUES (5, 'z'); UPDATE other SET n = 2",
+    // Only a statement that fires a trigger runs with recursive triggers off, and then REPLACE deletes rows unseen.
+    "INSERT INTO pet VALUES (1); REPLACE INTO owner VALUES (1, 'x')",
+    "INSERT INTO pet VALUES (1); REPLACE INTO owner VALUES (2, 'a')",
+    "INSERT INTO badge VALUES (5, 'x'); REPLACE INTO badge VALUES (6, 'x'); REPLACE INTO badge VALUES (7, 'a')",
+    "INSERT INTO badge VALUES (6, 'z'); REPLACE INTO badge VALUES (3, 'a'), (NULL, 'w')",
     "UPDATE c SET p = 2; DELETE FROM p WHERE id = 1",
     "INSERT INTO p VALUES (5, 'x', 7); INSERT INTO c VALUES (5, 5, NULL); UPDATE c SET n = 4 WHERE id = 5; UPDATE c SET n = 4 WHERE id = 5",
   ])("%s", (script) => {
@@ -61,5 +72,12 @@ describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTr
       plain.exec("ROLLBACK");
       bench.abort(id(1));
     }
+  });
+
+  test("an automatic id follows an earlier row once the same call has deleted the last row", () => {
+    onTestFinished(() => bench.abort(id(1)));
+    inBranch("INSERT INTO t VALUES (5, 'z')");
+    const call = sql("DELETE FROM t WHERE id = 9", "INSERT INTO t (u) VALUES ('w') RETURNING id");
+    expect(resultsOf(bench.work(id(1), 1, call))[1]?.rows).toEqual([[6n]]);
   });
 });

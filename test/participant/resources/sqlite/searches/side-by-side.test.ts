@@ -3,6 +3,7 @@
 import { afterAll, afterEach, expect, test } from "vitest";
 import { MOST_SLICES } from "../../../../../participant/resources/sqlite/rows/locks.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
+import { openBench } from "../open-bench.ts";
 
 const bench = new Bench(`CREATE TABLE person (id INTEGER PRIMARY KEY, mail TEXT UNIQUE, n INTEGER);
   CREATE TABLE sale (id INTEGER PRIMARY KEY, person INTEGER REFERENCES person, day INTEGER, at DATETIME, n INTEGER);
@@ -57,6 +58,7 @@ test.each([
   ["INSERT INTO tag SELECT id, n FROM sale WHERE person = # ON CONFLICT DO UPDATE SET n = 1 OR 0", SALE],
   ["INSERT OR IGNORE INTO person (mail) VALUES ('#')", PERSON],
   ["REPLACE INTO sale (id, n) VALUES (#, 1)", "INSERT INTO item (sale) VALUES (#)"],
+  ["INSERT OR IGNORE INTO item (sale) VALUES (#)", "DELETE FROM sale WHERE id = #"],
   ["UPDATE sale SET day = #0 WHERE id = #", "INSERT INTO sale (day) VALUES (#0)"],
   ["UPDATE page SET edits = 5 WHERE id = #", "UPDATE page SET edits = 6 WHERE id = #"],
 ])("%s keeps away only the changes of its own rows", (search, change) => {
@@ -113,6 +115,21 @@ test("a value that a row had only within a call stays locked", () => {
   bench.work(id(1), 1, sql(...["x", "y"].map((mail) => `UPDATE person SET mail = '${mail}' WHERE id = 1`)));
   expect(work(2, "INSERT INTO person (mail) VALUES ('x')")).toMatch(/^CONFLICT/);
 });
+
+test.each(["REPLACE INTO owner VALUES (1, 'x')", "UPDATE OR REPLACE owner SET id = 1 WHERE id = 2"])(
+  "a parent that is replaced without recursive triggers gets no new child: %s",
+  (replace) => {
+    const unseen = openBench(
+      `CREATE TABLE owner (id INTEGER PRIMARY KEY, name); INSERT INTO owner VALUES (1, 'a'), (2, 'b');
+      CREATE TABLE pet (owner INTEGER REFERENCES owner ON DELETE CASCADE);
+      CREATE TRIGGER added AFTER INSERT ON owner BEGIN SELECT 1; END;
+      CREATE TRIGGER changed AFTER UPDATE ON owner BEGIN SELECT 1; END`,
+      { recursiveTriggers: "off" },
+    );
+    expect(voteOf(unseen.work(id(1), 1, sql(replace)))).toBe("ok");
+    expect(voteOf(unseen.work(id(2), 1, sql("INSERT INTO pet VALUES (1)")))).toBe("CONFLICT");
+  },
+);
 
 test.each([
   ["person = 2", "ok"],
