@@ -12,7 +12,8 @@ import { NemconError } from "../runtime/errors/index.ts";
 import { joinServices, type ServedService } from "../runtime/grpc/index.ts";
 import { openLog, type Log } from "../runtime/logs/index.ts";
 import { exitWith, serveNodes, type RunningPort, type ServeOptions } from "../runtime/node/index.ts";
-import { databaseKindOf } from "../runtime/values/index.ts";
+import { command } from "../runtime/text/index.ts";
+import { databaseKindOf, withoutPassword } from "../runtime/values/index.ts";
 import { SqliteProcess, type NodeCallbacks } from "./sqlite-process.ts";
 
 /** A participant's configuration. `operations` is a file, as there, or the functions themselves. */
@@ -73,6 +74,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
       refused.reject(error);
       throw error;
     },
+    restoreCommand: restoreCommandFor(options),
     log: root.child({ role, node }, level === undefined ? {} : { level }),
     onNotReady: ({ reason, message }) => refused.reject(NemconError.fromWire(reason, message)),
   });
@@ -137,6 +139,22 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     await stop();
     throw thrown;
   }
+}
+
+/** All nodes end with the application, so the restore has to run them itself, as `nemcon serve` does. */
+function restoreCommandFor({ directory, participants, coordinator = {} }: EmbedOptions): string {
+  const { node = COORDINATOR, cluster } = coordinator;
+  const databases = Object.entries(participants).map(
+    ([name, given]) => `${name}=${withoutPassword(typeof given === "string" ? given : (given.database ?? ""))}`,
+  );
+  const flags = [
+    "--directory",
+    directory,
+    "--coordinator",
+    node,
+    ...(cluster === undefined ? [] : ["--cluster", cluster]),
+  ];
+  return command("serve", ...databases, ...flags, "--restore");
 }
 
 /** Functions can't leave the application's process. */

@@ -15,6 +15,9 @@ export type Command =
       readonly input: ConfigInputs["participant"];
       readonly level: Level | "silent";
       readonly hasSpans: boolean;
+      readonly restoreCommand: string | undefined;
+      /** For a file whose journal lasts only as long as its node: how the names of such clusters begin. */
+      readonly temporaryClusters: string | undefined;
     }
   | { readonly kind: "close" };
 

@@ -2,6 +2,7 @@
 
 import { Worker } from "node:worker_threads";
 import { serveParticipant } from "../participant/index.ts";
+import { resetFile, resetTestFile } from "../participant/reset.ts";
 import { openLog } from "../runtime/logs/index.ts";
 import type { RunningPort } from "../runtime/node/index.ts";
 import { claimProcess } from "../runtime/process/index.ts";
@@ -11,6 +12,8 @@ import { sendSpans } from "./relayed-spans.ts";
 
 const [, , parent = ""] = process.argv;
 const running: RunningPort[] = [];
+/** The files that are reset at the end. */
+const temporary: string[] = [];
 const spans = sendSpans((event) => report({ kind: "span", node: "", event }));
 /** Resolves when all reports so far have left. */
 let sent: Promise<unknown> = Promise.resolve();
@@ -31,10 +34,16 @@ function report(message: Report): void {
   sent = new Promise((resolve) => void process.send?.(message, resolve));
 }
 
-async function serve({ node, input, level, hasSpans }: Command & { readonly kind: "serve" }): Promise<void> {
+async function serve(command: Command & { readonly kind: "serve" }): Promise<void> {
+  const { node, input, level, hasSpans, restoreCommand, temporaryClusters } = command;
   if (hasSpans) recordSpansWith(spans);
   try {
+    if (temporaryClusters !== undefined) {
+      resetTestFile(input.database, temporaryClusters);
+      temporary.push(input.database);
+    }
     const server = await serveParticipant(input, {
+      ...(restoreCommand !== undefined && { restoreCommand }),
       log: openLog({ level, bindings: {}, stream: { write: (line) => report({ kind: "log", node, line }) } }).log,
       onNotReady: (why, address) => report({ kind: "not-ready", node, why, address }),
       onFatal: (error) => {
@@ -53,6 +62,7 @@ async function serve({ node, input, level, hasSpans }: Command & { readonly kind
 
 async function close(): Promise<void> {
   await Promise.all(running.map((server) => server.close()));
+  for (const file of temporary) resetFile(file);
   await sent;
   process.exit();
 }

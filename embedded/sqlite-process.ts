@@ -16,7 +16,8 @@ import { openSpans } from "../runtime/spans/index.ts";
 import { LEVELS, receivedError, type Command, type Level, type Report } from "./messages.ts";
 import { recordSpans, type SpanEvent } from "./relayed-spans.ts";
 
-export type NodeCallbacks = Required<Pick<ServeOptions, "log" | "onFatal" | "onNotReady">>;
+export type NodeCallbacks = Required<Pick<ServeOptions, "log" | "onFatal" | "onNotReady">> &
+  Pick<ServeOptions, "restoreCommand">;
 
 interface ServedNode extends NodeCallbacks {
   readonly serving: PromiseWithResolvers<void>;
@@ -74,10 +75,15 @@ export class SqliteProcess {
     });
   }
 
-  /** @throws NemconError as `serveParticipant` does */
+  /**
+   * @param temporaryClusters if given, the file is reset before and after, unless it has the journal of a cluster whose
+   *   name begins otherwise
+   * @throws NemconError as `serveParticipant` does
+   */
   async serve(
     input: ConfigInputs["participant"],
     callbacks: NodeCallbacks,
+    temporaryClusters?: string,
   ): Promise<{ readonly ready: Promise<void> }> {
     // A wrong configuration is refused here, since it may hold values that can't be sent.
     const { node, times } = prepareParticipant(input, callbacks).config;
@@ -90,7 +96,8 @@ export class SqliteProcess {
     const level = LEVELS.find((each) => callbacks.log.isLevelEnabled(each)) ?? "silent";
     const links = { ...input.links, pingTimeoutMs: input.links?.pingTimeoutMs ?? PING_TIMEOUT_MS };
     const hasSpans = this.onSpan !== null;
-    this.child.send({ kind: "serve", node, input: { ...input, links }, level, hasSpans } satisfies Command);
+    const how = { level, hasSpans, restoreCommand: callbacks.restoreCommand, temporaryClusters } as const;
+    this.child.send({ kind: "serve", node, input: { ...input, links }, ...how } satisfies Command);
     await serving.promise;
     return { ready: ready.promise };
   }

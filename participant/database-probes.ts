@@ -38,7 +38,10 @@ export async function whyNoNewJournal(config: ParticipantConfig, isServedTogethe
 export async function checkNewJournal(config: ParticipantConfig): Promise<void> {
   if (!(await lacksItsJournal(config))) return;
   const why = servedBeforeText(config.node, unownedServer(config));
-  throw new NemconError("CONFIG_INVALID", `${config.directory} has no journal. ${why}`);
+  throw new NemconError(
+    "CONFIG_INVALID",
+    `${config.directory} has no journal. ${why} If the folder is lost, run the same nemcon serve once with --restore.`,
+  );
 }
 
 /** Whether the database was served, but not with a journal in the directory. false: also if it gives no answer. */

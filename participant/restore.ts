@@ -1,6 +1,7 @@
 /** Restores a copy of a participant's database, and ends its prepared branches as they were decided. */
 
 import { basename } from "node:path";
+import type Database from "better-sqlite3";
 import type { TransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import {
@@ -12,13 +13,13 @@ import {
   type Renewal,
   type Renewed,
 } from "../runtime/journal/index.ts";
-import { settleOutbox } from "./outbox/restores.ts";
+import { hasOutbox, settleOutbox } from "./outbox/restores.ts";
 import { NO_INHERITANCE, readInheritance, type Inheritance } from "./resources/external/inheritance.ts";
 import { isExternalJournal } from "./resources/external/journal-tables.ts";
 import { restoreJournalTables } from "./resources/external/restore.ts";
 import { openSqliteResource } from "./resources/sqlite/index.ts";
 import { skipWhatWasUsed } from "./tables/sqlite/tables.ts";
-import { settleWaiting, type WaitingChoice, type WaitingMessages } from "./tables/sqlite/waiting.ts";
+import { countWaiting, settleWaiting, type WaitingChoice, type WaitingMessages } from "./tables/sqlite/waiting.ts";
 
 export interface Restored extends Renewed {
   /** Branches that could not be committed because another program has changed their rows, with details. */
@@ -34,6 +35,19 @@ export interface Restored extends Renewed {
 export function hasExternalDatabase({ file }: Pick<JournalCopy, "file">): boolean {
   if (isEmpty(file)) return basename(file) === journalFile("");
   return readOnly({ file, own: false }, isExternalJournal);
+}
+
+/** The messages that a restore of this copy may repeat, or will park. It changes nothing. */
+export function previewWaiting(
+  { file, meta }: JournalCopy,
+  choice: WaitingChoice,
+): Pick<Restored, "waiting" | "outbox"> {
+  return meta === null ? {} : readOnly({ file, own: false }, (database) => waitingIn(database, choice));
+}
+
+function waitingIn(database: Database.Database, choice: WaitingChoice): Pick<Restored, "waiting" | "outbox"> {
+  const waiting = countWaiting(database, choice);
+  return { ...(waiting.length > 0 && { waiting }), ...(hasOutbox(database) && { outbox: choice }) };
 }
 
 /**
@@ -68,9 +82,9 @@ export function restoreParticipant(
   const earlier = isExternal && isOwn ? readInheritance(file) : NO_INHERITANCE;
   const renewed = restoreUnderNewName(copy, renewedWith, (database, renewJournal) => {
     const renew = (): void => {
-      const waiting = settleWaiting(database, waitingChoice);
-      const outbox = settleOutbox(database, waitingChoice);
-      found = { ...(waiting.length > 0 && { waiting }), ...(outbox !== null && { outbox }) };
+      found = waitingIn(database, waitingChoice);
+      settleWaiting(database, waitingChoice);
+      settleOutbox(database, waitingChoice);
       renewJournal();
     };
     if (isExternal || branches.length === 0) {

@@ -1,8 +1,8 @@
 /** Compares a copy of a coordinator's directory with what other nodes know of the transactions that it began. */
 
 import type * as proto from "../proto/gen/index.ts";
-import { parseTransactionId } from "../protocols/index.ts";
-import { withoutArchived } from "../runtime/journal/index.ts";
+import { endOfIds, ownerOf, parseTransactionId } from "../protocols/index.ts";
+import { withoutArchived, type StoppedJournal } from "../runtime/journal/index.ts";
 import { newestFirst, Respondents, type Compared, type Comparing } from "./respondents.ts";
 import { using } from "./client.ts";
 
@@ -19,6 +19,7 @@ export async function compareCoordinator(
   addresses: readonly string[],
 ): Promise<Compared> {
   const comparison = new Comparison(signal, comparing);
+  for (const journal of comparing.stopped ?? []) comparison.read(journal);
   for (const at of addresses) await comparison.ask(at);
   if (addresses.length === 0) await comparison.askAcceptor();
   return comparison.end();
@@ -53,6 +54,29 @@ class Comparison {
       if (!this.isKept(told.forgotten))
         respondents.gaps.push(`the journal of ${node} no longer reaches back to the time of the copy`);
     });
+  }
+
+  /** Takes from a stopped participant's journal what that participant would answer. */
+  read({ meta, seen, services, commits }: StoppedJournal): void {
+    if (meta === null) return;
+    const { service } = this.comparing;
+    const { node } = meta;
+    const serviceOf = (name: string): string =>
+      services.values().find((each) => each.node === name || each.retired.includes(name))?.service ?? name;
+    const own = [...commits].filter(([transaction]) => serviceOf(ownerOf(transaction)) === service);
+    for (const [transaction, { protocol, nodes: members, atMs }] of own) {
+      const nodes = members.length === 0 ? [node] : [...members];
+      const participants = nodes.map(serviceOf);
+      this.take({ transaction, state: "committed", protocol, nodes, participants, endedAtMs: String(atMs) });
+    }
+    const last = services.get(service);
+    const served = last === undefined ? [] : [...last.retired, last.node];
+    const journals = [service, ...served].flatMap((each) => seen.get(each)?.log ?? []);
+    const told = { node, serving: "", served, journals, undecided: false, forgotten: "", participants: [] };
+    this.respondents.add({ ...told, servedSinceMs: String(last?.sinceMs ?? 0) });
+    this.isParticipantAsked = true;
+    if (meta.anchor.sequence > 1 && !this.isKept(own[0]?.[0] ?? endOfIds(service)))
+      this.respondents.gaps.push(`the journal of ${node} no longer reaches back to the time of the copy`);
   }
 
   /** One that answers is enough: it names the participants. */

@@ -7,8 +7,10 @@ export {
   carryOut,
   planRestore,
   restoresOf,
+  waitingOf,
   type CopyReport,
   type RestoredReport,
   type RestorePlan,
   type RestoreRequest,
 } from "./restore.ts";
+export { isRetired, whyStale } from "./stale.ts";

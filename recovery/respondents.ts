@@ -3,7 +3,7 @@
 import type * as proto from "../proto/gen/index.ts";
 import { copyName } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import type { JournalCopy, Predecessors } from "../runtime/journal/index.ts";
+import type { JournalCopy, Predecessors, StoppedJournal } from "../runtime/journal/index.ts";
 
 export type KnownDecision = "commit" | "abort";
 
@@ -13,6 +13,8 @@ export interface Comparing {
   readonly service: string;
   /** true: nothing is restored, so the node may serve meanwhile. */
   readonly isDryRun: boolean;
+  /** The journals of stopped participants. Default: none. */
+  readonly stopped?: readonly StoppedJournal[];
 }
 
 export interface Compared {

@@ -6,6 +6,7 @@
 import { existsSync, statSync } from "node:fs";
 import type * as proto from "../proto/gen/index.ts";
 import { hasExternalDatabase, restoreParticipant, type Restored } from "../participant/index.ts";
+import { previewWaiting } from "../participant/restore.ts";
 import { isProtocolName } from "../protocols/index.ts";
 import type { Entry } from "../runtime/engine/index.ts";
 import { NemconError, usage } from "../runtime/errors/index.ts";
@@ -18,6 +19,7 @@ import {
   restoreUnderNewName,
   type JournalCopy,
   type Renewed,
+  type StoppedJournal,
 } from "../runtime/journal/index.ts";
 import { compareCoordinator } from "./coordinator-copy.ts";
 import { compareParticipant } from "./participant-copy.ts";
@@ -40,6 +42,8 @@ export interface RestoreRequest {
   readonly decision: KnownDecision | null;
   /** true: shows what the restore would do, and changes nothing. */
   readonly isDryRun: boolean;
+  /** For a coordinator's copy: the journals of stopped participants, which are read in place of asking them. */
+  readonly stopped?: readonly StoppedJournal[];
 }
 
 /** Types and not interfaces, so that they are JSON to the compiler. */
@@ -105,22 +109,31 @@ export async function planRestore(asked: RestoreRequest, signal: AbortSignal): P
   const isAsked = role === "participant" || asked.isAtGiven;
   const addresses = isAsked ? asked.at.split(",").filter((address) => address !== "") : [];
   const compare = role === "participant" ? compareParticipant : compareCoordinator;
-  const comparing = { copy, service: node, isDryRun: asked.isDryRun };
+  const comparing = { copy, service: node, isDryRun: asked.isDryRun, stopped: asked.stopped ?? [] };
   const compared = await compare(signal, comparing, addresses);
   const isExternal = role === "participant" && hasExternalDatabase(copy);
   const report = { ...reportOf(node, copy, compared, asked.decision), ...(isExternal && { external: true }) };
   return { copy, role, cluster, compared, decision: asked.decision, report };
 }
 
-/**
- * Gives the copy a new identity behind the old name, with the decisions of the plan.
- *
- * @param waitingMessages a SQLite database has gone back with its consumers' rows, and the database beside a journal has not
- */
+/** A SQLite database has gone back with its consumers' rows, and the database beside a journal has not. */
+function usualChoice({ external }: CopyReport): "park" | "deliver" {
+  return external === true ? "park" : "deliver";
+}
+
+/** What `carryOut` would report of the messages that wait in the copy. */
+export function waitingOf(
+  { copy, role, report }: RestorePlan,
+  waitingMessages = usualChoice(report),
+): Pick<RestoredReport, "waiting" | "outbox"> {
+  return role === "participant" ? previewWaiting(copy, waitingMessages) : {};
+}
+
+/** Gives the copy a new identity behind the old name, with the decisions of the plan. */
 export function carryOut(
   { copy, role, cluster, compared, decision, report }: RestorePlan,
   reason: string,
-  waitingMessages: "park" | "deliver" = report.external === true ? "park" : "deliver",
+  waitingMessages = usualChoice(report),
 ): RestoredReport {
   const restoredAt = new Date().toISOString();
   const finished = (

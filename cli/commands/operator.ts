@@ -292,18 +292,19 @@ export function define(command: Command, shell: Shell): void {
   withExamples(
     withJson(
       command
-        .command("reset <directory>")
+        .command("reset <directory> [more...]")
         .description(
-          "Starts afresh after you have recreated a database in development. It deletes the idempotency keys, messages and locks of the participants in the directory. Stop them first.",
+          "Starts afresh after you have recreated a database in development. It deletes the idempotency keys, messages and locks of the participants in a directory. An SQLite file in place of a directory loses nemcon's tables, triggers and side files, unless a transaction is prepared or a message waits there; its coordinator's journal is deleted with it. Stop nemcon first.",
         )
         .option("--yes", "do not ask for a confirmation"),
     ),
     [
       ["nemcon operator reset data/orders", "one participant"],
       ["nemcon operator reset data --yes", "all participants whose directories are in data, from a script"],
+      ["nemcon operator reset data orders.db stock.db", "all that nemcon serve keeps for two SQLite files"],
     ],
-  ).action(async (directory: string, options: { readonly yes?: boolean }) =>
-    (await import("../operator/reset.ts")).reset(shell, directory, options),
+  ).action(async (directory: string, more: string[], options: { readonly yes?: boolean }) =>
+    (await import("../operator/reset.ts")).reset(shell, [directory, ...more], options),
   );
   withExamples(
     withJson(

@@ -14,11 +14,12 @@ interface ServeCommandOptions extends RestoreOptions {
   readonly machine?: string;
   readonly tls?: string;
   readonly restore?: boolean;
+  readonly coordinator?: string;
   readonly stopWithStdin?: boolean;
 }
 
 const WITH_FILE = ["--config", "--machine", "--json", "--stop-with-stdin"];
-const WITH_RESTORE = ["--reason", "--yes", "--decision", "--waiting-messages"];
+const WITH_RESTORE = ["--reason", "--yes", "--decision", "--waiting-messages", "--coordinator"];
 
 export function define(command: Command, shell: Shell): void {
   command
@@ -32,7 +33,8 @@ export function define(command: Command, shell: Shell): void {
     .option("--tls <folder>", "the folder that `nemcon certificates --serve` has written")
     .option("--config <file>", "the file that describes the cluster (docs/reference/configuration.md#cluster)")
     .option("--machine <name>", "with --config: this machine's name in the cluster file")
-    .option("--restore", "restore all journals after the journal database was loaded from a backup, and exit")
+    .option("--restore", "restore the journals after files were lost or a backup was put in their place, and exit")
+    .option("--coordinator <name>", "with --restore: the coordinator's name, for the directory of embed")
     .option("--reason <text>", "with --restore: the reason, which the journals record")
     .option("--yes", "with --restore: don't ask for confirmation")
     .addOption(
@@ -69,7 +71,8 @@ async function run(command: Command, shell: Shell, databases: readonly string[])
     throw usage("Name the databases, such as orders=postgres://app@127.0.0.1/orders, or give --config and --machine.");
   const stray = given.find((flag) => WITH_RESTORE.includes(flag));
   if (!restore && stray !== undefined) throw usage(`${stray} needs --restore.`);
-  const served = await loadDatabases({ ...sourcesOf(command, commonKeys()), databases, certificates, freePort });
+  const named = { databases, certificates, coordinatorName: options.coordinator };
+  const served = await loadDatabases({ ...sourcesOf(command, commonKeys()), ...named, freePort });
   if (restore) return (await import("../machine/restore.ts")).restoreJournals(shell, served, options);
   return (await import("../machine/databases.ts")).serveDatabases(shell, served, stopWithStdin);
 }

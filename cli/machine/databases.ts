@@ -17,6 +17,9 @@ import type { Head } from "../../runtime/shared-journal/index.ts";
 import { runServer, type Server } from "../serve.ts";
 import type { Shell } from "../shell.ts";
 
+/** The command is not repeated, since it may contain passwords. */
+const RESTORE = "run the same nemcon serve once with --restore (docs/operate/recovery.md#one-machine).";
+
 export async function serveDatabases(
   shell: Shell,
   { coordinator, participants }: ServedDatabases,
@@ -29,6 +32,7 @@ export async function serveDatabases(
   const optionsOf = (role: Role, { node }: Configs[Role]): ServeOptions => ({
     log: log.log.child({ role, node }),
     servedTogether: names,
+    ...(journal === "" && { restoreCommand: RESTORE }),
     onNotReady: (why, address) => announce(address, { node, ...why }),
   });
 

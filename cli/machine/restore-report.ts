@@ -1,7 +1,9 @@
 /** What `nemcon serve --restore` tells the operator, in sentences. */
 
 import type { RestoredReport } from "../../recovery/index.ts";
+import { restoredText } from "../operator/report.ts";
 import { waitingLines } from "../operator/waiting-messages.ts";
+import { counted } from "../output.ts";
 import type { LogLine, StoreRestoreReport } from "./store-restore.ts";
 
 /** The fields that a sentence has already, or that say nothing about the error. */
@@ -29,6 +31,18 @@ export function reportText({ restores, settled, unsettled, undecided, retired = 
     "",
     "Transactions that began after the backup may still be prepared, and lock rows. Start the processes as usual, and then list them with: nemcon operator in-doubt --at ADDRESS",
   ].join("\n");
+}
+
+/** A restored coordinator learns what it lacks from the participants, so only their lists mean lost rows. */
+export function localReportText(restores: readonly RestoredReport[], coordinator: string): string {
+  const textOf = (report: RestoredReport): string =>
+    report.service === coordinator
+      ? `Restored ${coordinator}, which has learnt ${counted(report.missing.length, "commit")} from the participants' journals.`
+      : restoredText(report);
+  return [
+    ...restores.map(textOf),
+    "Start nemcon serve as usual. Then list the transactions that still need you with: nemcon operator in-doubt --at ADDRESS",
+  ].join("\n\n");
 }
 
 /** Further fields follow the sentence, since an alarm may list its transactions there. */

@@ -1,10 +1,11 @@
-/** `nemcon serve --restore`: asks the operator, restores all journals of the journal database, and reports on each. */
+/** `nemcon serve --restore`: asks the operator, restores the journals of a store or the stale local ones, and reports on each. */
 
 import type { ServedDatabases } from "../../runtime/config/index.ts";
-import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
+import { exit, NemconError } from "../../runtime/errors/index.ts";
 import { agreed } from "../operator/agree.ts";
 import type { Shell } from "../shell.ts";
-import { logLineText, reportText } from "./restore-report.ts";
+import { planLocalRestore, restoreLocally, type LocalPlan } from "./local-restore.ts";
+import { localReportText, logLineText, reportText } from "./restore-report.ts";
 import { StoreRestore, type LogLine } from "./store-restore.ts";
 
 export interface RestoreOptions {
@@ -20,9 +21,9 @@ const LOSS =
 export async function restoreJournals(shell: Shell, served: ServedDatabases, options: RestoreOptions): Promise<void> {
   const { output, signal } = shell;
   const { reason: given = null, yes = false, decision = null, waitingMessages = "park" } = options;
-  if (served.coordinator.journal === "")
-    throw usage("--restore needs --journal. For a journal in a directory, see: nemcon operator restore --help");
-  const reason = await agreed(shell, { word: "restore", text: LOSS, unasked: LOSS, reason: given, yes });
+  const local = served.coordinator.journal === "" ? await planLocalRestore(served) : null;
+  const text = local === null ? LOSS : lossOf(local, waitingMessages);
+  const reason = await agreed(shell, { word: "restore", text, unasked: text, reason: given, yes });
   if (reason === null) {
     output.note("Nothing was done.");
     shell.exitCode = exit.failed;
@@ -40,7 +41,16 @@ export async function restoreJournals(shell: Shell, served: ServedDatabases, opt
     errors.push(line);
     output.note(logLineText(line));
   };
-  const restore = new StoreRestore({ served, reason, decision, waitingMessages, onError, signal });
+  const asked = { served, reason, decision, waitingMessages, onError, signal };
+  if (local !== null) {
+    const restores = await output.progress("restoring the journals", restoreLocally(local, asked));
+    const { retired } = local;
+    if (output.json) output.document({ restores, ...(retired.length > 0 && { retired }), errors });
+    else output.answer(localReportText(restores, served.coordinator.node));
+    shell.exitCode = exit.done;
+    return;
+  }
+  const restore = new StoreRestore(asked);
   const restoring = restore.run().catch((cause: unknown) => {
     if (NemconError.is(cause)) throw cause;
     const message = `The restore is not complete: ${String(cause)}. Run the command again in the same directory.`;
@@ -51,4 +61,13 @@ export async function restoreJournals(shell: Shell, served: ServedDatabases, opt
   else output.answer(reportText(report));
   restore.finish();
   shell.exitCode = exit.done;
+}
+
+function lossOf({ causes, participants }: LocalPlan, waitingMessages: "park" | "deliver"): string {
+  const restored = Array.from(causes, ([service, cause]) => `${service} (${cause})`).join(", ");
+  const loss = `This restores ${restored}. It gives up what the lost files had beyond these, so use the newest files if they still exist.`;
+  if (!participants.some(({ service }) => causes.has(service))) return loss;
+  const fate =
+    waitingMessages === "park" ? "are parked, unless they are delayed or their consumer is new" : "are delivered";
+  return `${loss} Messages that wait in a copy may have been handled since, and ${fate}.`;
 }

@@ -54,7 +54,7 @@ export type StoreRestoreReport = CheckedCommits & {
  * The nodes run only to answer the restore and to move in, so they listen where no client looks for them. The store keeps
  * the zone of a journal's last holder, which tells a later run that no server has used the journal since.
  */
-const UNLISTED = { listen: "127.0.0.1:0", address: "", probes: "", callers: "", zone: "nemcon-restore" };
+export const UNLISTED = { listen: "127.0.0.1:0", address: "", probes: "", callers: "", zone: "nemcon-restore" };
 const POLL_MS = 50;
 /** The SQLSTATE of a missing table. */
 const NO_TABLE = "42P01";
@@ -102,7 +102,10 @@ export class StoreRestore {
       await this.restore(unrestored, coordinators);
       for (const config of participants)
         this.running.push(
-          await serveParticipant({ ...config, ...placeOf(config.node), coordinators }, optionsOf(config.node)),
+          await serveParticipant(
+            { ...config, ...placeOf(config.node), outbox: "", coordinators },
+            optionsOf(config.node),
+          ),
         );
       await this.untilMovedIn(servedTogether);
       const checked = await this.openCommits.settle(addresses);
@@ -235,7 +238,7 @@ export class StoreRestore {
 }
 
 /** One --decision applies to all journals, so the operator sees the transactions of all. @throws NemconError USAGE */
-function checkDecided(plans: readonly RestorePlan[]): void {
+export function checkDecided(plans: readonly RestorePlan[]): void {
   const undecided = new Set(plans.flatMap(undecidedIn));
   if (undecided.size === 0) return;
   const scope = plans.some(({ report }) => report.external === true)

@@ -1,61 +1,142 @@
-/** `nemcon operator reset`: gives participants an empty journal, after a developer has recreated their databases. */
+/** `nemcon operator reset`: starts afresh after a developer has recreated a database, and takes nemcon out of SQLite files. */
 
-import { globSync } from "node:fs";
+import { existsSync, globSync, rmSync, statSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import type Database from "better-sqlite3";
+import { hasExternalDatabase } from "../../participant/index.ts";
+import { resetFile, whyNoReset } from "../../participant/reset.ts";
 import { exit, usage } from "../../runtime/errors/index.ts";
 import {
   journalFile,
   lockJournal,
   readCopy,
   readOnly,
+  realFile,
+  removeSideFiles,
   restoreUnderNewName,
+  witnessFile,
   type JournalCopy,
 } from "../../runtime/journal/index.ts";
+import { command } from "../../runtime/text/index.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
 
 interface FoundJournal extends JournalCopy {
   readonly meta: NonNullable<JournalCopy["meta"]>;
   /** The name that clients use. */
-  readonly participant: string;
+  readonly service: string;
+}
+
+interface Found {
+  /** Of participants on database servers. */
+  readonly journals: readonly FoundJournal[];
+  readonly coordinators: readonly FoundJournal[];
+  readonly files: readonly string[];
 }
 
 const REASON = "its database was recreated";
 /** No journal can count them: a service prepares its part before the participant votes. */
 const STILL_PREPARED =
   "In a database that was not recreated, prepared transactions keep their locks: nemcon operator in-doubt lists them after the start.";
+const ONLY_TOGETHER =
+  "A coordinator and its SQLite files start afresh only together. Before you serve them again, reset the rest of them too, as by: nemcon operator reset data orders.db stock.db";
 
-/** @throws NemconError USAGE; JOURNAL_LOCKED if one of the participants is running */
+/**
+ * @param targets directories of journals, and SQLite files
+ * @throws NemconError USAGE; JOURNAL_LOCKED if one of the nodes is running
+ */
 export async function reset(
   shell: Shell,
-  directory: string,
+  targets: readonly string[],
   { yes = false }: { readonly yes?: boolean },
 ): Promise<void> {
   const { output } = shell;
-  const journals = journalsIn(directory);
-  if (journals.length === 0)
-    throw usage(
-      `${directory} has no journal of a participant on a database server. Name the participant's directory, or the folder that holds it. A journal in PostgreSQL or in an SQLite database can't be reset.`,
-    );
-  // One running participant stops the command before it has changed any journal.
-  for (const { file } of journals) lockJournal(file).release();
-  const names = journals.map(({ participant }) => participant).join(", ");
-  const text = `This deletes the idempotency keys, messages, locks and votes of ${names}, and can't be undone. ${STILL_PREPARED}`;
+  const { journals, coordinators, files } = find(targets);
+  // One running node stops the command before it has changed any journal.
+  for (const file of [...journals, ...coordinators].map((each) => each.file).concat(files))
+    if (existsSync(`${file}-lock`)) lockJournal(file).release();
+  checkFinished(files, coordinators);
+  const names = [...[...journals, ...coordinators].map(({ service }) => service), ...files].join(", ");
+  const caveat = journals.length === 0 ? "" : ` ${STILL_PREPARED}`;
+  const text = `This deletes the idempotency keys, messages, locks and votes of ${names}, and can't be undone.${caveat}`;
   if ((await agreed(shell, { word: "reset", text, unasked: text, reason: REASON, yes })) === null) {
     output.note("Nothing was done.");
     shell.exitCode = exit.failed;
     return;
   }
   const participants = journals.map((journal) => ({
-    participant: journal.participant,
+    participant: journal.service,
     node: empty(journal),
     directory: dirname(journal.file),
   }));
-  if (yes) output.note(STILL_PREPARED);
-  if (output.json) output.document({ participants });
-  else output.answer(`Reset ${names}. Start nemcon again with the same command.`);
+  for (const file of files) resetFile(file);
+  for (const { file } of coordinators) deleteJournal(file);
+  if (yes && journals.length > 0) output.note(STILL_PREPARED);
+  const deleted = coordinators.map(({ file }) => dirname(file));
+  if (output.json)
+    output.document({
+      participants,
+      ...(files.length > 0 && { files }),
+      ...(deleted.length > 0 && { coordinators: deleted }),
+    });
+  else if (files.length > 0 === coordinators.length > 0)
+    output.answer(`Reset ${names}. Start nemcon again with the same command.`);
+  else output.answer(`Reset ${names}. ${ONLY_TOGETHER}`);
   shell.exitCode = exit.done;
+}
+
+/** A coordinator refuses a file that has forgotten it, so its journal goes with those of SQLite participants. */
+function find(targets: readonly string[]): Found {
+  const directories = targets.filter((each) => statSync(each, { throwIfNoEntry: false })?.isDirectory() === true);
+  const files = targets.filter((each) => !directories.includes(each)).map(checkedFile);
+  const found = directories.flatMap((directory) => {
+    const all = journalsIn(directory);
+    const participants = all.filter(({ meta }) => meta.role === "participant");
+    // Alone, only the folder of `serve` or `embed` stands for its coordinator. Acceptors would outlast one.
+    const isInFolder = ({ file }: FoundJournal): boolean => dirname(dirname(file)) === realFile(resolve(directory));
+    const goes = (each: FoundJournal): boolean =>
+      each.acceptors.length === 0 && (files.length > 0 || (participants.length === 0 && isInFolder(each)));
+    const taken = all.filter((each) => participants.includes(each) || goes(each));
+    if (taken.length === 0 && files.length === 0)
+      throw usage(
+        `${directory} has no journal that can be reset. Name a participant's directory, the folder that holds it, or an SQLite file. A journal in PostgreSQL can't be reset.`,
+      );
+    return taken;
+  });
+  const { participant: journals = [], coordinator: coordinators = [] } = Object.groupBy(found, ({ meta }) => meta.role);
+  return { journals, coordinators, files };
+}
+
+/** A file that was deleted has left its side files. @throws NemconError USAGE */
+function checkedFile(named: string): string {
+  if (!existsSync(named) && !existsSync(witnessFile(named)))
+    throw usage(`${named} has no journal, since there is no such file or directory.`);
+  if (!existsSync(named)) return named;
+  const copy = readCopy(named);
+  if (copy.meta !== null && (copy.meta.role !== "participant" || hasExternalDatabase(copy)))
+    throw usage(`${named} is only a journal. Name its directory: ${command("operator", "reset", dirname(named))}`);
+  return copy.file;
+}
+
+/** @throws NemconError USAGE if a transaction or a message would be lost */
+function checkFinished(files: readonly string[], coordinators: readonly FoundJournal[]): void {
+  for (const file of files) {
+    const why = whyNoReset(file);
+    if (why !== null) throw usage(`${file} was not reset, since ${why}`);
+  }
+  for (const { service, final } of coordinators) {
+    const open = final.find((entry) => entry.kind === "record");
+    if (open !== undefined)
+      throw usage(
+        `${service} was not reset, since a participant may still wait for the decision on ${open.transaction}. Start nemcon until nemcon operator in-doubt lists nothing. If a file is lost, run nemcon serve with --restore first.`,
+      );
+  }
+}
+
+function deleteJournal(file: string): void {
+  // In this order, an interrupted command leaves no witness of a missing journal.
+  removeSideFiles(file);
+  for (const ending of ["-wal", "-shm", ""]) rmSync(file + ending, { force: true });
 }
 
 function journalsIn(directory: string): FoundJournal[] {
@@ -66,15 +147,15 @@ function journalsIn(directory: string): FoundJournal[] {
     .flatMap((path) => {
       const copy = readCopy(resolve(directory, path));
       const { file, meta } = copy;
-      if (meta?.role !== "participant") return [];
+      if (meta === null || meta.role === "acceptor") return [];
       // An application's SQLite database may have the same file name.
       if (readOnly({ file, own: false }, tablesOf).some((table) => !table.startsWith("nemcon_"))) return [];
-      return [{ ...copy, meta, participant: meta.succession?.service ?? meta.node }];
+      return [{ ...copy, meta, service: meta.succession?.service ?? meta.node }];
     });
 }
 
 /** Coordinators refuse a known node that has lost its votes, so it gets a new name, as in a restore. @returns that name */
-function empty({ file, meta, final, participant }: FoundJournal): string {
+function empty({ file, meta, final, service: participant }: FoundJournal): string {
   const services = final.filter((entry) => entry.kind === "service");
   const earlier = services.flatMap(({ service, retired }) => (service === participant ? retired : []));
   const before = { nodes: earlier, sinceMs: 0 };

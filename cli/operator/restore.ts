@@ -4,8 +4,16 @@ import { exit, usage } from "../../runtime/errors/index.ts";
 import { counted } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
-import { carryOut, planRestore, restoresOf, type RestorePlan, type RestoreRequest } from "../../recovery/index.ts";
+import {
+  carryOut,
+  planRestore,
+  restoresOf,
+  waitingOf,
+  type RestorePlan,
+  type RestoreRequest,
+} from "../../recovery/index.ts";
 import { reportText, restoredText } from "./report.ts";
+import { waitingLines } from "./waiting-messages.ts";
 
 export interface Restore extends RestoreRequest {
   /** null: the operator is asked for it on a terminal. */
@@ -20,17 +28,19 @@ export async function restore(shell: Shell, asked: Restore): Promise<void> {
   const plan = await output.progress("asking other nodes", planRestore(asked, shell.signal));
   const { role, report } = plan;
   const { service: node, external: isExternal = false } = report;
+  const waiting = waitingOf(plan, asked.waitingMessages);
+  const warnings = waitingLines({ service: node, ...waiting }, false);
   if (asked.isDryRun) {
-    if (output.json) output.document({ ...report, dryRun: true });
-    else output.answer(`${reportText(report)}\nNothing was changed.`);
+    if (output.json) output.document({ ...report, ...waiting, dryRun: true });
+    else output.answer([reportText(report), ...warnings, "Nothing was changed."].join("\n"));
     shell.exitCode = exit.done;
     return;
   }
   checkDecided(plan);
   const reason = await agreed(shell, {
     word: "restore",
-    text: [reportText(report), ABOUT[role](node)].join("\n"),
-    unasked: `This gives up ${isExternal ? `the keys, messages and locks that ${node} committed` : `everything that ${node} committed or voted`} after the copy was made; --dry-run shows it.`,
+    text: [reportText(report), ...warnings, ABOUT[role](node)].join("\n"),
+    unasked: `This gives up ${isExternal ? `the keys, messages and locks that ${node} committed` : `everything that ${node} committed or voted`} after the copy was made; --dry-run shows it.${warnings.map((line) => ` ${line}`).join("")}`,
     reason: asked.reason,
     yes: asked.yes,
   });

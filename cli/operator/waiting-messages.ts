@@ -8,7 +8,7 @@ import { counted } from "../output.ts";
 export function waitingMessagesOption(): Option {
   return new Option(
     "--waiting-messages <what>",
-    "what a restore does with the messages that waited in the backup, and may have been handled since (default: park; for a SQLite database deliver)",
+    "what a restore does with the messages that waited in the backup, and may have been handled since (default: park; for a SQLite database under operator restore: deliver)",
   ).choices(["park", "deliver"]);
 }
 
@@ -18,17 +18,21 @@ const OUTBOX = {
     "The next start sends the rows of the outbox as new messages. Delete those that were sent since the backup first, or their consumers handle them again.",
 };
 
-export function waitingLines(report: RestoredReport): string[] {
-  return [...topicLines(report), ...(report.outbox === undefined ? [] : [OUTBOX[report.outbox]])];
+type Waiting = Pick<RestoredReport, "service" | "waiting" | "outbox">;
+
+/** @param isDone false: the restore has yet to be carried out */
+export function waitingLines(report: Waiting, isDone = true): string[] {
+  return [...topicLines(report, isDone), ...(report.outbox === undefined ? [] : [OUTBOX[report.outbox]])];
 }
 
-function topicLines({ service, waiting = [] }: RestoredReport): string[] {
+function topicLines({ service, waiting = [] }: Waiting, isDone: boolean): string[] {
   return waiting.map(({ topic, consumer, count, isParked }) => {
     const messages = `${counted(count, "message", "messages")} of ${topic}`;
     if (consumer === "")
       return `${messages} had a delay, or no consumer yet, and will be delivered. A consumer that has handled one since the backup handles it again.`;
     const waited = `${messages} waited for the consumer ${consumer}, which may have handled them since the backup.`;
-    if (!isParked) return `${waited} It gets them again.`;
+    if (!isParked) return `${waited} It gets them again${isDone ? "" : ", unless you give --waiting-messages park"}.`;
+    if (!isDone) return `${waited} They will be parked. A consumer that is newer than the backup gets them again.`;
     return `${waited} They are parked until you retry or drop them (docs/operate/recovery.md#messages-that-waited). List them with: ${command("messages", topic, "--at", service, "--as", consumer, "--parked", "--coordinator", "ADDRESS")}`;
   });
 }

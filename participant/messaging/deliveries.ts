@@ -22,6 +22,7 @@ export interface DeliveriesOptions {
     consumers(topic?: string): readonly KeyOf<"consumers">[];
     /** Positions of parked messages that are to be tried again. */
     toTryAgain(topic: string, consumer: string): readonly number[];
+    firstRestored(topic: string): number | null;
   };
   readonly topics: StoredTopics;
   readonly clock: Pick<Clock, "nowMs">;
@@ -182,8 +183,10 @@ export class Deliveries {
     for (const change of changes)
       if (change.table === "messages") this.wake(change.message.topic);
       else if (change.table === "consumers") this.forget(change);
-      else if (change.table === "parked") this.parked(change);
-      else if (change.table === "cursors") {
+      else if (change.table === "parked") {
+        this.advanced?.add(change.key.topic);
+        this.parked(change);
+      } else if (change.table === "cursors") {
         const { topic, consumer, lane } = change.key;
         this.advanced?.add(topic);
         const known = this.topics.get(topic)?.consumers.get(consumer)?.lanes[lane];
@@ -203,7 +206,9 @@ export class Deliveries {
     for (const topic of this.advanced) {
       this.advanced.delete(topic);
       const through = tables.consumers(topic).map(({ consumer }) => this.takenBy(topic, consumer));
-      if (through.length > 0) yield { topic, through: Math.min(...through) };
+      // A consumer that is newer than a restored backup has yet to get what the restore has parked for the others.
+      const restored = tables.firstRestored(topic) ?? Number.POSITIVE_INFINITY;
+      if (through.length > 0) yield { topic, through: Math.min(...through, restored - 1) };
     }
   }
 

@@ -43,19 +43,17 @@ export class OutboxRestores {
   }
 }
 
-/**
- * For the transaction of a journal's restore.
- *
- * @returns what the next start does with the outbox's rows; null: the participant has no outbox
- */
-export function settleOutbox(database: Database.Database, choice: "park" | "deliver"): "park" | "deliver" | null {
-  const settled = database
-    .prepare<[string, string], number | bigint>("SELECT token FROM main.nemcon_fences WHERE at = ? AND lock = ?")
-    .pluck()
-    .get(AT, SETTLED);
-  if (settled === undefined) return null;
+/** Whether a mover has run on this journal. */
+export function hasOutbox(database: Database.Database): boolean {
+  if (database.prepare("SELECT 1 FROM main.sqlite_schema WHERE name = 'nemcon_fences'").get() === undefined)
+    return false;
+  return database.prepare("SELECT 1 FROM main.nemcon_fences WHERE at = ? AND lock = ?").get(AT, SETTLED) !== undefined;
+}
+
+/** Tells the next mover whether to park the outbox's rows. For the transaction of a journal's restore. */
+export function settleOutbox(database: Database.Database, choice: "park" | "deliver"): void {
+  const settled = "FROM main.nemcon_fences WHERE at = ? AND lock = ?";
   database
-    .prepare("INSERT OR REPLACE INTO main.nemcon_fences (at, lock, token) VALUES (?, ?, ?)")
-    .run(AT, RESTORED, BigInt(settled) + (choice === "park" ? 1n : 0n));
-  return choice;
+    .prepare(`INSERT OR REPLACE INTO main.nemcon_fences (at, lock, token) SELECT at, ?, token + ? ${settled}`)
+    .run(RESTORED, choice === "park" ? 1n : 0n, AT, SETTLED);
 }

@@ -18,6 +18,8 @@ export interface DatabaseSources extends Pick<Sources, "environment" | "flags" |
   readonly databases: readonly string[];
   /** The folder that `nemcon certificates --serve` has written; null: the keys of `tls` count. */
   readonly certificates: string | null;
+  /** Default: `POOL`. */
+  readonly coordinatorName?: string | undefined;
   /** Replaces the port 0, since the participants are configured with the coordinator's port. */
   readonly freePort: (host: string) => Promise<number>;
 }
@@ -57,6 +59,7 @@ export function commonKeys(): readonly Key[] {
 export async function loadDatabases({
   databases,
   certificates,
+  coordinatorName = POOL,
   freePort,
   ...given
 }: DatabaseSources): Promise<ServedDatabases> {
@@ -69,7 +72,7 @@ export async function loadDatabases({
     node,
     directory: join(directory, node),
   });
-  const coordinator = loadConfig("coordinator", { ...sources, flags: flagsOf(POOL) });
+  const coordinator = loadConfig("coordinator", { ...sources, flags: flagsOf(coordinatorName) });
   checkShared(coordinator);
   const { host, port: configured } = parseAddress(coordinator.listen);
   const port = configured === 0 ? await freePort(host) : configured;

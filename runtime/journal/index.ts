@@ -12,6 +12,7 @@ export { earlierSignature } from "./migrations/index.ts";
 export { makeNewFile } from "./new-file.ts";
 export { journalFile, openJournal, startError, type JournalOptions, type OpenedJournal } from "./open.ts";
 export { PreparedInJournal } from "./prepared.ts";
+export { dropOwnSchema, removeSideFiles } from "./removal.ts";
 export { readReports } from "./reports.ts";
 export {
   damageOf,
@@ -25,6 +26,7 @@ export {
   type Renewed,
 } from "./restore.ts";
 export { JournalSnapshot } from "./snapshot.ts";
+export { readStopped, type StoppedJournal } from "./stopped.ts";
 export { journalText } from "./text.ts";
 export { Wal } from "./wal.ts";
 export { witnessFile } from "./witness.ts";

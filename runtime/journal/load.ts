@@ -70,7 +70,11 @@ export function loadJournal(options: LoadOptions): Loaded | null {
   return readOnly(options, (database) => {
     const stored = findJournal(database, file);
     if (stored === null) {
-      const tables = tablesOf(database);
+      const tables = new Set(
+        tablesOf(database)
+          .values()
+          .filter((table) => !table.startsWith("nemcon_")),
+      );
       if (options.own && tables.size > 0) throw otherApplication(file, tables);
       return checkNoJournalLost(options, witnessed, tables.size > 0);
     }

@@ -19,6 +19,7 @@ import { createTables, MetaWriter, newMeta, withNextStart, type JournalIdentity,
 import { rewriteJournal } from "./migrations/index.ts";
 import { OpenFiles } from "./open-files.ts";
 import { ProcessLocks, refuseSecondBuild } from "./process-locks.ts";
+import { dropOwnSchema } from "./removal.ts";
 import { RowSizes } from "./sizes.ts";
 import { Space, lacksSpace } from "./space.ts";
 import { findJournal } from "./stored.ts";
@@ -259,6 +260,8 @@ function create(database: Database.Database, identity: JournalIdentity): Loaded 
   const meta = newMeta(identity, null);
   database
     .transaction(() => {
+      // A dump of the schema may have left tables, in another tool's spelling.
+      dropOwnSchema(database);
       createTables(database);
       new MetaWriter(database).write(meta);
     })

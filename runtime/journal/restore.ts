@@ -26,6 +26,7 @@ import { makeDirectory, realFile } from "./directory.ts";
 import { isEmpty, readOnly } from "./load.ts";
 import { lockJournal } from "./lock.ts";
 import { createTables, MetaWriter, newMeta, type JournalIdentity, type Meta } from "./meta.ts";
+import { dropOwnSchema, hasOnlyDefinitions } from "./removal.ts";
 import { keepReport } from "./reports.ts";
 import { findJournal, type StoredJournal } from "./stored.ts";
 import { endOf, checkRow, rowsOf, type LastRow } from "./verify.ts";
@@ -332,6 +333,7 @@ export function restoreUnderNewName(
   try {
     const database = connect(file, { busyMs: BUSY_MS, unsynced: false });
     try {
+      if (hasOnlyDefinitions(database)) database.transaction(dropOwnSchema).immediate(database);
       // Later than all predecessors, even if the calendar was set back, since peers accept the latest node.
       const sinceMs = Math.max(Date.now(), (meta?.createdMs ?? 0) + 1, before.sinceMs + 1);
       const blank = newMeta({ cluster, role, node: service }, { service, sinceMs });

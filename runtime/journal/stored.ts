@@ -7,6 +7,7 @@ import { readEntries } from "./codec.ts";
 import { damagedJournalError, newerFormatError } from "./errors.ts";
 import { LACKING_FORMAT, metaOf, readMetaValues, TABLES, tablesOf, type Meta } from "./meta.ts";
 import { earlierFormats } from "./migrations/index.ts";
+import { hasOnlyDefinitions } from "./removal.ts";
 
 export interface StoredJournal {
   readonly meta: Meta;
@@ -17,12 +18,14 @@ export interface StoredJournal {
 }
 
 /**
- * @returns null if the database has none of the journal's tables
+ * @returns null if the database has none of the journal's tables, or only their definitions
  * @throws NemconError JOURNAL_FORMAT, JOURNAL_DAMAGED
  */
 export function findJournal(database: Database.Database, file: string): StoredJournal | null {
   const tables = tablesOf(database);
   if (!TABLES.some((table) => tables.has(table))) return null;
+  // The witness and the peers notice a journal that was emptied.
+  if (hasOnlyDefinitions(database)) return null;
   const values = tables.has("nemcon_meta") ? readMetaValues(database) : {};
   const format = Number(values["format"]);
   if (format > LACKING_FORMAT) throw newerFormatError(file, "the journal", format, LACKING_FORMAT);

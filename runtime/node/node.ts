@@ -53,6 +53,8 @@ export interface ServeOptions {
    * end the process: its participant waits until it is mended. Default: none.
    */
   readonly servedTogether?: readonly string[];
+  /** How a refused journal is restored, where no other process runs that a restore could ask. Default: `nemcon operator restore`. */
+  readonly restoreCommand?: string;
 }
 
 /** What a role's parts are made with. */
@@ -247,7 +249,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
   },
 ): Promise<OpenedNode<Parts>> {
   const { software = `nemcon ${version()}`, keptWith = [] } = options;
-  const opening = openNode(role, config, file, { log, onFatal });
+  const opening = openNode(role, config, file, { log, onFatal, address, restoreCommand: options.restoreCommand });
   const { journal, journalPort, replayed, incarnation, node, tracing } = opening;
   const open: { close(): unknown }[] = [opening];
   const closing = <Part extends { close(): unknown }>(part: Part): Part => {

@@ -9,7 +9,7 @@ import type { Log } from "../logs/index.ts";
 import { isOwnProcess } from "../process/index.ts";
 import { timedReplay } from "./serving.ts";
 import { openTracing, type Tracing } from "./tracing.ts";
-import { withRestoreAdvice } from "./restore-advice.ts";
+import { withRestoreAdvice, type RefusedNode } from "./restore-advice.ts";
 
 export interface OpenNode {
   readonly journal: SqliteJournal;
@@ -39,6 +39,12 @@ export interface NodeFile {
   readonly replication?: Replication;
 }
 
+interface OpeningProcess extends Pick<RefusedNode, "restoreCommand"> {
+  readonly log: Log;
+  readonly onFatal: (error: NemconError) => never;
+  readonly address?: () => string;
+}
+
 /** A cache's write-ahead log need not be fast to force. */
 const CACHE_WAL_BYTES = 4 * 1024 * 1024;
 
@@ -49,7 +55,7 @@ export function openNode(
     readonly coordinators?: readonly string[];
   },
   { file, own, replication }: NodeFile,
-  { log, onFatal }: { readonly log: Log; readonly onFatal: (error: NemconError) => never },
+  { log, onFatal, address, restoreCommand }: OpeningProcess,
 ): OpenNode {
   const { cluster, host, wal, faults, trace } = config;
   const done = timedReplay(log);
@@ -59,7 +65,7 @@ export function openNode(
     log.flush();
   };
   const hooks = { onFatal, warn };
-  const self = { ...config, role, file, isShared: replication !== undefined };
+  const self = { ...config, role, file, isShared: replication !== undefined, ownAddress: address?.(), restoreCommand };
   const storing =
     replication === undefined
       ? { walBytes: wal.extendBytes, faults, sharesProcess: !isOwnProcess(), outwaitsWriters: isOwnProcess() }

@@ -4,6 +4,7 @@ import { dirname } from "node:path";
 
 import type { Role } from "../config/index.ts";
 import { NemconError, type Reason } from "../errors/index.ts";
+import { command } from "../text/index.ts";
 
 export interface RefusedNode {
   readonly role: Role;
@@ -18,6 +19,10 @@ export interface RefusedNode {
   readonly file: string;
   /** true: that is only the cache of a shared journal. */
   readonly isShared?: boolean;
+  /** `host:port` of its process, whose other nodes end with it. */
+  readonly ownAddress?: string | undefined;
+  /** Stands in place of `nemcon operator restore`. */
+  readonly restoreCommand?: string | undefined;
 }
 
 const COPIES: readonly Reason[] = [
@@ -39,7 +44,7 @@ function adviceFor(reason: Reason, refused: RefusedNode): string | null {
   if (refused.isShared === true && (COPIES.includes(reason) || reason === "PARTICIPANT_RETIRED"))
     return "The node's journal is in a shared store. If the node also has a local journal, start it once with that directory, so that the journal moves in. If the store was restored, or has lost rows in a failover, take the journal out and restore it there: nemcon operator move-out (docs/operate/recovery.md#a-restored-store).";
   if (reason === "PARTICIPANT_RETIRED")
-    return `To serve its data again, restore its database under a new identity: ${restoreCommand(refused)}`;
+    return `To serve its data again, restore its database under a new identity: ${operatorCommand(refused)}`;
   if (reason === "NODE_REPLACED")
     return `Only if the node that replaced it is lost too, and these files are to take its place: ${restoreCommand(refused)}`;
   if (reason === "JOURNAL_FOREIGN" && refused.role !== "acceptor")
@@ -53,25 +58,29 @@ function adviceOnCopy(refused: RefusedNode): string {
       "If the acceptor's newest files are lost, replace it, since no copy has its latest promises: start another acceptor under a name that was never used, " +
       "in a directory of its own, and name it at each coordinator with: nemcon operator reconfigure (docs/operate/recovery.md)"
     );
-  const command = restoreCommand(refused);
+  const restore = restoreCommand(refused);
   if (refused.role === "coordinator")
-    return `If the newest files are lost, put the newest copy in their place, or leave the new files if there is no copy. Restore them under a new identity, which gets the list of what was committed from the participants: ${command}`;
-  return `If the newest files are lost, put the newest copy in their place and restore it under a new identity: ${command}`;
+    return `If the newest files are lost, put the newest copy in their place, or leave the new files if there is no copy. Restore them under a new identity, which gets the list of what was committed from the participants: ${restore}`;
+  return `If the newest files are lost, put the newest copy in their place and restore it under a new identity: ${restore}`;
 }
 
-function restoreCommand({ role, node, cluster, coordinators = [], refusedAt = null, file }: RefusedNode): string {
-  const words = ["nemcon operator restore", quoted(role === "coordinator" ? dirname(file) : file)];
+function restoreCommand(refused: RefusedNode): string {
+  return refused.restoreCommand ?? operatorCommand(refused, refused.ownAddress);
+}
+
+/** @param ended the address of a process that no longer runs when the command does */
+function operatorCommand(
+  { role, node, cluster, coordinators = [], refusedAt = null, file }: RefusedNode,
+  ended?: string,
+): string {
+  const words = ["operator", "restore", role === "coordinator" ? dirname(file) : file];
   if (node !== null) words.push("--node", node);
   if (cluster !== DEFAULT_CLUSTER) words.push("--cluster", cluster);
-  if (coordinators.length > 0) words.push("--at", coordinators.join(","));
-  // It tells which transactions the copy lacks, and where the other participants are.
-  else if (role === "coordinator" && refusedAt !== null) words.push("--at", refusedAt);
-  return words.join(" ");
+  // A coordinator's peer tells which transactions the copy lacks, and where the other participants are.
+  const peers = role === "coordinator" && refusedAt !== null ? [refusedAt] : coordinators;
+  const running = peers.filter((each) => each.replace(/^.*@/, "") !== ended);
+  if (peers.length > 0) words.push("--at", running.join(","));
+  return command(...words);
 }
 
 const DEFAULT_CLUSTER = "nemcon";
-
-/** Quotes a path for a shell. */
-function quoted(path: string): string {
-  return /^[\w@%+=:,./-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
-}

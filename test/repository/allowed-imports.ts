@@ -67,7 +67,7 @@ const allowed: Readonly<Record<string, Row>> = {
       "unforced-votes.ts",
       "test-databases.ts",
       // The command needs more of these than the package exports.
-      "{server,database-probes,connection-budget}.ts",
+      "{server,database-probes,connection-budget,reset,restore}.ts",
       "outbox/examine.ts",
       "tables/index.ts",
       "messaging/*",
@@ -84,7 +84,11 @@ const allowed: Readonly<Record<string, Row>> = {
     entries: ["client.ts", "time.ts", "transaction.ts", "connection/*"],
   },
   // It knows ORMs by their shape, so that a service loads only its own.
-  embedded: { folders: [...server, "runtime/process", "coordinator", "participant", "client"], packages: /^node:/ },
+  embedded: {
+    folders: [...server, "runtime/process", "coordinator", "participant", "client"],
+    packages: /^node:/,
+    entries: ["sqlite-process.ts"],
+  },
   orm: { folders: ["leaf"], packages: /^node:/ },
   relay: { folders: ["leaf", "client"], packages: /^(node:|@nats-io\/)/, entries: ["marks.ts"] },
   recovery: { folders: [...server, "participant", "client"], packages: grpc },
@@ -99,7 +103,7 @@ const allowed: Readonly<Record<string, Row>> = {
     packages: /^node:/,
   },
   "lab/testing": {
-    folders: [...processes, ...roles],
+    folders: [...processes, ...roles, "embedded"],
     packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/,
     entries: ["cluster.ts"],
   },

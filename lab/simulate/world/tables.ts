@@ -84,6 +84,7 @@ export function consumersIn(tables: () => SimulatedTables): DeliveriesOptions["t
         return table === "consumers" && (topic ?? of) === of ? [{ topic: of, consumer }] : [];
       }),
     toTryAgain: () => [],
+    firstRestored: () => null,
   };
 }
 

@@ -21,6 +21,7 @@ import {
 import { type KeyRow, SqliteKeys } from "./keys.ts";
 import { quoteName } from "../../sql/tokens.ts";
 import { SqliteTopics, TOPIC_TABLES } from "./topics.ts";
+import { RESTORED_REASON } from "./waiting.ts";
 
 interface Statements {
   readonly get: Database.Statement;
@@ -149,6 +150,12 @@ export class SqliteTables implements StoredTables {
   toTryAgain(topic: string, consumer: string): number[] {
     const sql = "SELECT position FROM main.nemcon_parked WHERE topic = ? AND consumer = ? AND again = 1";
     return this.database.prepare<[string, string], number>(sql).pluck().all(topic, consumer);
+  }
+
+  /** The first position that a restore has parked, and no operator has dealt with; null: there is none. */
+  firstRestored(topic: string): number | null {
+    const sql = "SELECT min(position) FROM main.nemcon_parked WHERE topic = ? AND reason = ?";
+    return this.database.prepare<[string, string], number | null>(sql).pluck().get(topic, RESTORED_REASON) ?? null;
   }
 
   /** A page of the messages that consumers could not handle. @param consumer empty: of all consumers */

@@ -6,10 +6,12 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import Database from "better-sqlite3";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Transaction } from "../../../client/index.ts";
 import { testCluster, type TestClusterOptions } from "../../../lab/testing/index.ts";
+import { enlistSqlite } from "../../../orm/index.ts";
 import { main } from "../../support/command.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
@@ -47,6 +49,27 @@ test.each([
   [{}, "needs participants"],
 ])("testCluster(%j) is refused", async (options, why) => {
   await expect(testCluster(options as TestClusterOptions)).rejects.toThrow(why);
+});
+
+test("on an SQLite file a reset forgets the keys, and the end leaves nothing of nemcon", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "nemcon-project-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "orders.db");
+  await expect(testCluster({ participants: { orders: file } })).rejects.toThrow("Create it with its tables first");
+  const own = new Database(file).exec("CREATE TABLE orders (id)");
+  onTestFinished(() => void own.close());
+  const cluster = await opened({ participants: { orders: file } });
+  const service = enlistSqlite({ client: cluster.client, participant: "orders", open: () => new Database(file) });
+  const order = () =>
+    service.transact(() => service.query("INSERT INTO orders VALUES (1)"), { key: "k", timeoutMs: 600_000 });
+  await order();
+  await order();
+  await cluster.reset();
+  expect(await order()).toMatchObject({ kind: "committed" });
+  await cluster.close();
+  await service.query("INSERT INTO orders VALUES (2)");
+  expect(own.prepare("SELECT id FROM orders").pluck().all()).toEqual([1, 1, 2]);
+  expect(own.prepare("SELECT name FROM sqlite_schema").pluck().all()).toEqual(["orders"]);
 });
 
 for (const kind of inSoak ? serverKinds : (["postgres"] as const))

@@ -32,6 +32,7 @@ export const notSimulated = [
       "runtime/node/opening.ts",
       "runtime/operator/committed.ts",
       "runtime/node/restore-advice.ts",
+      "participant/reset.ts",
       "participant/restore.ts",
       "participant/decisions.ts",
     ],

@@ -33,6 +33,8 @@ test("a machine of a cluster, its callers, and servers one by one", async () => 
 test("an acceptor, a coordinator and two participants are lost, one after the other", async () => {
   const terminal = new Terminal();
   const page = pageOf("docs/operate/recovery.md");
+  // test/system/recovery/one-machine.test.ts runs these.
+  for (const words of ["stock.db --restore", "litestream replicate", "litestream restore"]) page(words);
   const start = (name: string, command: string, port: number) =>
     terminal.run(
       `nemcon ${command} --node ${name} --listen 127.0.0.1:${port} --log-level error &\n${name.replace("-", "_")}=$!`,

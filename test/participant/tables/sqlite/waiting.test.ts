@@ -3,7 +3,7 @@
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { SqliteTables } from "../../../../participant/tables/sqlite/tables.ts";
-import { settleWaiting } from "../../../../participant/tables/sqlite/waiting.ts";
+import { countWaiting, settleWaiting } from "../../../../participant/tables/sqlite/waiting.ts";
 
 const message = (topic: string, delayMs = 0) =>
   ({ table: "messages", message: { topic, key: "", body: "1", delayMs } }) as const;
@@ -23,14 +23,16 @@ test.for(["park", "deliver"] as const)(
     INSERT INTO nemcon_cursors VALUES ('t', 'behind', 0, 2, 3), ('t', 'done', 0, 4, 0);
     INSERT INTO nemcon_parked VALUES ('t', 'done', 2, '', '1', 'id', 0, 'failed', 1)`);
     const isParked = choice === "park";
-    expect(settleWaiting(database, choice)).toEqual([
+    expect(countWaiting(database, choice)).toEqual([
       { topic: "t", consumer: "", count: 1, isParked: false },
       { topic: "t", consumer: "behind", count: 3, isParked },
       { topic: "t", consumer: "done", count: 1, isParked },
       { topic: "unread", consumer: "", count: 1, isParked: false },
     ]);
+    settleWaiting(database, choice);
+    expect(tables.firstRestored("t")).toBe(isParked ? 1 : null);
     expect(tables.parked("t", "behind").map(({ position }) => position)).toEqual(isParked ? [1, 3, 4] : []);
     expect(tables.toTryAgain("t", "done")).toEqual(isParked ? [] : [2]);
-    expect(settleWaiting(database, choice).filter(({ consumer }) => consumer !== "")).toHaveLength(isParked ? 0 : 2);
+    expect(countWaiting(database, choice).filter(({ consumer }) => consumer !== "")).toHaveLength(isParked ? 0 : 2);
   },
 );

@@ -1,0 +1,318 @@
+/** Provokes the errors of a start over SQLite files, runs what each advises, and commits again. */
+
+import { copyFileSync, cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import Database from "better-sqlite3";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { connect, type Client, type Operation } from "../../../client/index.ts";
+import { embed } from "../../../embedded/index.ts";
+import { describeJournal } from "../../../runtime/journal/index.ts";
+import { silentLog } from "../../../runtime/logs/index.ts";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { freshDirectory, nemcon } from "../../cli/nemcon.ts";
+import { shortLog } from "../../support/command.ts";
+import { condaPrograms } from "../../support/conda.ts";
+import { inCi } from "../../support/counts.ts";
+import { launch, type Running } from "../../support/launch.ts";
+import { pageOf } from "../manual/page.ts";
+import { Terminal } from "../manual/terminal.ts";
+import { eventually } from "../processes.ts";
+
+const NAMES = ["orders", "stock"];
+const TABLE = "CREATE TABLE item (id INTEGER PRIMARY KEY)";
+const AGREED = ["--reason", "a test", "--yes"];
+
+async function machine() {
+  const folder = freshDirectory();
+  const fileOf = (name: string): string => join(folder, `${name}.db`);
+  const create = (name: string): void => void new Database(fileOf(name)).exec(TABLE).close();
+  for (const name of NAMES) create(name);
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const data = join(folder, "data");
+  const serve = ["serve", ...NAMES.map((name) => `${name}=${fileOf(name)}`), "--directory", data, "--listen", address];
+  const start = (words: readonly string[]): Running => {
+    const running = launch(words, { cwd: folder, env: { ...process.env, ...shortLog } });
+    onTestFinished(async () => void (running.child.kill("SIGKILL"), await running.finished));
+    return running;
+  };
+  const stop = async ({ child, finished }: Running): Promise<void> => void (child.kill("SIGTERM"), await finished);
+  const withClient = async (use: (client: Client) => Promise<unknown>): Promise<void> => {
+    const client = connect(address, { defaultTimeoutMs: 600_000 });
+    await use(client).finally(() => client.close());
+  };
+  let keys = 0;
+  const commit = async (client: Client, more: readonly Operation[] = []): Promise<string> => {
+    const operations = [{ sql: "INSERT INTO item DEFAULT VALUES" }, ...more];
+    const request = { branches: NAMES.map((participant) => ({ participant, operations })), key: `k${(keys += 1)}` };
+    let transaction = "";
+    await eventually("a transaction commits", async () => {
+      const outcome = await client.submit({ ...request, answerWhen: "applied", timeoutMs: 5_000 }).catch(() => null);
+      transaction = outcome?.kind === "committed" ? outcome.transaction : "";
+      return transaction !== "";
+    });
+    return transaction;
+  };
+  return {
+    folder,
+    data,
+    address,
+    serve,
+    fileOf,
+    create,
+    start,
+    stop,
+    commit,
+    withClient,
+    async during(words: readonly string[], use: (client: Client) => Promise<unknown> = commit): Promise<void> {
+      const running = start(words);
+      const ended = running.finished.then(({ stderr }) => Promise.reject(new Error(stderr)));
+      await Promise.race([withClient(use), ended]);
+      await stop(running);
+    },
+    async backUp(name: string): Promise<void> {
+      expect(await nemcon(["operator", "backup", fileOf(name), `${fileOf(name)}.copy`])).toMatchObject({ code: 0 });
+    },
+    putBack(name: string): void {
+      for (const ending of ["-wal", "-shm"]) rmSync(fileOf(name) + ending, { force: true });
+      copyFileSync(`${fileOf(name)}.copy`, fileOf(name));
+    },
+    read(name: string, query = "SELECT count(*) FROM item"): unknown[] {
+      const database = new Database(fileOf(name));
+      const values = database.prepare(query).pluck().all();
+      database.close();
+      return values;
+    },
+  };
+}
+
+/** The words of the last command in an error. */
+function adviceIn(text: string): string[] {
+  const [, command = ""] = [...text.matchAll(/: nemcon ((?:operator restore|serve) [^"\n]*)/g)].at(-1) ?? [];
+  expect(command, text).not.toBe("");
+  return command.split(" ").map((word) => word.replaceAll("'", ""));
+}
+
+async function run(words: readonly string[]): Promise<string> {
+  const { code, stdout, stderr } = await nemcon(words);
+  expect(code, stderr).toBe(0);
+  return stdout;
+}
+
+describe("under serve", () => {
+  test("an older backup, a lost folder, and a copy with its witness are each restored alone", async () => {
+    const { serve, data, during, start, commit, backUp, putBack, fileOf, read } = await machine();
+    const restore = async (): Promise<unknown> => {
+      expect((await start(serve).finished).stderr).toContain("run the same nemcon serve once with --restore");
+      return JSON.parse(await run([...serve, "--restore", ...AGREED, "--json"])).restores;
+    };
+    let lost = "";
+    await during(serve, async (client) => {
+      await commit(client);
+      await backUp("stock");
+      lost = await commit(client);
+    });
+    putBack("stock");
+    expect(await restore()).toMatchObject([{ service: "stock", missing: [{ transaction: lost }] }]);
+    await during(serve);
+
+    rmSync(data, { recursive: true });
+    expect(await restore()).toMatchObject([{ service: "coordinator" }]);
+    const sideFiles = ["", "-witness"].map((ending) => fileOf("orders") + ending);
+    for (const file of sideFiles) copyFileSync(file, `${file}.old`);
+    await during(serve, async (client) => {
+      expect(await client.transaction(lost)).toMatchObject({ state: "committed" });
+      lost = await commit(client);
+    });
+
+    for (const file of sideFiles) copyFileSync(`${file}.old`, file);
+    expect(await restore()).toMatchObject([{ service: "orders", missing: [{ transaction: lost }] }]);
+    await during(serve);
+    expect(NAMES.map((name) => read(name))).toEqual([[4], [4]]);
+  });
+
+  test("on a new machine, a branch that one copy holds prepared commits as the other copy has", async () => {
+    const { serve, data, during, commit, fileOf, read, folder, backUp, putBack } = await machine();
+    let lost = "";
+    await during(serve, async (client) => {
+      await commit(client);
+      const transaction = await client.begin();
+      for (const name of NAMES) await transaction.on(name).sql("INSERT INTO item DEFAULT VALUES");
+      // While its file is locked, orders can't vote, and the branch of stock stays prepared.
+      const writer = new Database(fileOf("orders"), { timeout: 600_000 }).exec("BEGIN IMMEDIATE");
+      const outcome = transaction.commit();
+      await eventually("stock has voted", async () => describeJournal(fileOf("stock")).openTransactions.length > 0);
+      await backUp("stock");
+      writer.close();
+      expect(await outcome).toMatchObject({ kind: "committed" });
+      lost = await commit(client);
+    });
+    putBack("stock");
+    for (const name of readdirSync(folder)) if (name.includes(".db-")) rmSync(join(folder, name));
+    rmSync(data, { recursive: true });
+
+    expect(JSON.parse(await run([...serve, "--restore", ...AGREED, "--json"])).restores).toMatchObject([
+      { service: "coordinator" },
+      { service: "orders", missing: [] },
+      { service: "stock", missing: [{ transaction: lost }], prepared: [{ decision: "commit" }] },
+    ]);
+    await during(serve);
+    expect(NAMES.map((name) => read(name))).toEqual([[4], [3]]);
+  });
+
+  test("a reset waits for the messages, and leaves files that are served as new, like one from a dump", async () => {
+    const { serve, data, address, during, commit, fileOf, folder, read } = await machine();
+    const reset = ["operator", "reset", data, ...NAMES.map(fileOf), "--yes"];
+    await during(serve, async (client) => {
+      await client.submit({
+        branches: [{ participant: "orders", operations: [{ message: { topic: "t", body: 1 } }] }],
+      });
+      await commit(client);
+      expect((await nemcon(reset)).stderr).toContain("JOURNAL_LOCKED");
+    });
+    const dump = read("stock", "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL ORDER BY rowid").join(";");
+    const [, skip = ""] = /run: nemcon (messages .*--skip)/.exec((await nemcon(reset)).stderr) ?? [];
+    await during(serve, async (client) => {
+      await commit(client);
+      await run([...skip.split(" "), "--coordinator", address]);
+      await commit(client);
+    });
+    rmSync(fileOf("stock"));
+    await run(reset);
+    expect(readdirSync(folder).toSorted()).toEqual(["data", "orders.db"]);
+    expect(read("orders", "SELECT name FROM sqlite_schema")).toEqual(["item"]);
+
+    new Database(fileOf("stock")).exec(`${dump}; INSERT INTO item DEFAULT VALUES`).close();
+    await during(serve);
+    expect(NAMES.map((name) => read(name))).toEqual([[4], [2]]);
+  });
+
+  test("a restore warns of waiting messages beforehand, and keeps them for a consumer that is newer", async () => {
+    const { serve, during, commit, backUp, putBack, fileOf } = await machine();
+    const send = (body: number): Operation[] => [{ message: { topic: "t", body } }];
+    const take = async (client: Client, as: string): Promise<unknown> => {
+      const stop = new AbortController();
+      let first: unknown;
+      await client.consume("t", { at: "orders", as, signal: stop.signal }, async (messages) => {
+        first = messages[0]!.body;
+        stop.abort();
+      });
+      return first;
+    };
+    await during(serve, async (client) => {
+      await commit(client, send(1));
+      await take(client, "old");
+      await commit(client, send(2));
+      await backUp("orders");
+    });
+    putBack("orders");
+    const preview = await run(["operator", "restore", fileOf("orders"), "--at", "", "--dry-run"]);
+    expect(preview).toMatch(/1 message of t waited for the consumer old.*It gets them again/);
+    expect((await nemcon([...serve, "--restore", "--reason", "a test"])).stderr).toMatch(
+      /restores orders .*are parked/,
+    );
+    await run([...serve, "--restore", ...AGREED]);
+    await during(serve, async (client) => {
+      await commit(client, send(3));
+      expect(await take(client, "old")).toBe(3);
+      const topicOf = async () =>
+        JSON.parse(await run(["messages", "--at", "orders", "--coordinator", serve.at(-1)!, "--json"]));
+      await eventually("the first message is deleted", async () => (await topicOf()).topics[0].messages < 3);
+      expect(await take(client, "new")).toBe(2);
+    });
+  });
+});
+
+test("embed prints the command that restores its files", async () => {
+  const { data, fileOf, commit, backUp, putBack } = await machine();
+  const operations = { nothing: { arguments: {}, run: () => undefined } };
+  const participants = Object.fromEntries(NAMES.map((name) => [name, { database: fileOf(name), operations }]));
+  const start = () => embed({ directory: data, participants, log: silentLog() });
+  const commitOnce = async (): Promise<void> => {
+    const client = await start();
+    await commit(client as Client).finally(() => client.close());
+  };
+  await commitOnce();
+  await backUp("stock");
+  await commitOnce();
+  putBack("stock");
+  const { message } = await start().then(
+    () => new Error("it has started"),
+    (error: Error) => error,
+  );
+  await run([...adviceIn(message), ...AGREED]);
+  await commitOnce();
+});
+
+test("a sidecar, a participant and a coordinator each print a command that works as it is", async () => {
+  const { data, address, start, stop, withClient, commit, fileOf, backUp, putBack } = await machine();
+  const joins = (name: string) => ["--node", name, "--database", fileOf(name), "--coordinators", address];
+  const commands: Record<string, string[]> = {
+    coordinator: ["coordinator", "--node", "c", "--directory", data, "--listen", address],
+    orders: ["sidecar", ...joins("orders"), "--local", "127.0.0.1:0"],
+    stock: ["participant", ...joins("stock"), "--listen", "127.0.0.1:0"],
+  };
+  const running = Object.fromEntries(Object.entries(commands).map(([name, words]) => [name, start(words)]));
+  await withClient(commit);
+  for (const name of NAMES) await backUp(name);
+  await withClient(commit);
+  for (const [name, words] of Object.entries(commands).toReversed()) {
+    await stop(running[name]!);
+    if (name === "coordinator") rmSync(data, { recursive: true });
+    else putBack(name);
+    await run([...adviceIn((await start(words).finished).stderr), ...AGREED]);
+    running[name] = start(words);
+    await withClient(commit);
+  }
+});
+
+test("the only machine of a cluster file is not told to ask itself", async () => {
+  const { folder, address, start, during, backUp, putBack, fileOf } = await machine();
+  const participants = Object.fromEntries(NAMES.map((name) => [name, fileOf(name)]));
+  writeFileSync(join(folder, "cluster.yaml"), JSON.stringify({ machines: { m1: { address, participants } } }));
+  const serve = ["serve", "--config", "cluster.yaml", "--machine", "m1"];
+  await during(serve);
+  await backUp("stock");
+  await during(serve);
+  putBack("stock");
+  await run([...adviceIn((await start(serve).finished).stderr), ...AGREED]);
+  await during(serve);
+});
+
+const litestream = condaPrograms("litestream");
+
+test.skipIf(litestream === null && !inCi)(
+  "the manual's steps move two files to another machine by Litestream",
+  async () => {
+    const terminal = new Terminal();
+    const page = pageOf("docs/operate/recovery.md#one-machine");
+    const serve = "nemcon serve orders=orders.db stock=stock.db --listen 127.0.0.1:7410 --log-level warn &";
+    const insert = "'INSERT INTO item DEFAULT VALUES'";
+    const submit = `nemcon tx submit --coordinator 127.0.0.1:7410 --on orders ${insert} --on stock ${insert}`;
+    const count = (name: string): string => `sqlite3 ${name}.db 'SELECT count(*) FROM item'`;
+    await terminal.run(`PATH=${litestream}:$PATH REPLICAS=file://$PWD/replicas; mkdir old new; cd old`);
+    await terminal.run(`for name in orders stock; do sqlite3 $name.db '${TABLE}'; done\n${serve}`);
+    await terminal.run(page("litestream replicate"));
+    await terminal.run(`${submit} --timeout-ms 600000; cd ../new`);
+    const fetch = page("litestream restore");
+    await terminal.until(
+      `rm -f *; { ${fetch.trim().replace("\n", " && ")} && echo $(${count("orders")}) $(${count("stock")}) rows; }`,
+      "1 1 rows",
+    );
+    await terminal.run("kill -9 $(jobs -p); wait");
+    const restore = page("--restore").replace(
+      "nemcon serve orders=orders.db stock=stock.db --restore",
+      "nemcon serve --restore orders=orders.db stock=stock.db",
+    );
+    expect(await terminal.run(restore)).toContain('"service":"stock"');
+    await terminal.run(serve);
+    await terminal.run(`${submit} --timeout-ms 600000`);
+    await terminal.until(`echo $(${count("orders")}) $(${count("stock")}) rows`, "2 2 rows");
+
+    // A machine that still runs is replaced without a restore.
+    await terminal.run("kill $(jobs -p); wait; cd ..");
+    mkdirSync(join(terminal.directory, "third"));
+    cpSync(join(terminal.directory, "new"), join(terminal.directory, "third"), { recursive: true });
+    await terminal.run(`cd third\n${serve}`);
+    expect(await terminal.run(`${submit} --timeout-ms 600000`)).toContain("committed");
+  },
+);
