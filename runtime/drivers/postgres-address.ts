@@ -14,7 +14,7 @@ export interface PostgresHost {
 export interface PostgresAddress {
   /** The first one that takes writes counts. */
   readonly hosts: readonly PostgresHost[];
-  /** Empty, like the next two: the driver looks at PGUSER, PGPASSWORD, the password file and PGDATABASE. */
+  /** Empty, like the next two: PGUSER, PGPASSWORD or the password file, and PGDATABASE apply. */
   readonly user: string;
   readonly password: string;
   readonly database: string;

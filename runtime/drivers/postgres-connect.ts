@@ -4,6 +4,7 @@ import type { Client, ClientConfig, DatabaseError } from "pg";
 import { NemconError } from "../errors/index.ts";
 import { isUntrusted, tlsOptionsOf } from "./address.ts";
 import { driverTooOld, loadDriver, noTls, refusedByServer, untrusted } from "./driver.ts";
+import { passwordFromFile } from "./password-file.ts";
 import type { PostgresAddress, PostgresHost } from "./postgres-address.ts";
 import { OWN_SESSION_SETTINGS, REQUIRED_SETTINGS, SET_KNOWN } from "./postgres-settings.ts";
 import { checkPgClient, type PgClient } from "./private-members.ts";
@@ -93,11 +94,6 @@ export class Connector {
         return await this.openAt(host, wish, { ...tries, tls: false });
       }
       if (isUntrusted(error)) throw untrusted(message, "sslrootcert=FILE", "sslmode=no-verify");
-      if (message.includes("client password must be"))
-        throw refusedByServer(
-          "it wants a password, and there is none",
-          "Put it into PGPASSWORD, ~/.pgpass or the address",
-        );
       const isFinal =
         /^(28|3D|42501|42704|22023)/.test(code) || /^SASL|authentication failed|no such database/.test(message);
       throw isFinal ? refusedByServer(message) : error;
@@ -114,11 +110,14 @@ export class Connector {
     // Before 8.15 the driver has only a default export.
     const { Client } = (await loadDriver("pg", () => import("pg"))).default;
     const { user, password, database, tls, switches, connectMs, needsChannelBinding } = this.address;
+    // The driver calls this only if the server asks for a password, and has then chosen the default user and database.
+    const fromFile = (): string =>
+      passwordFromFile({ host, port, name, database: client.database ?? "", user: client.user ?? "" });
     const config: ClientConfig & { enableChannelBinding: boolean } = {
       host,
       port,
       ...(user !== "" && { user }),
-      ...(password !== "" && { password }),
+      password: password || process.env["PGPASSWORD"] || fromFile,
       ...(database !== "" && { database }),
       ssl: tries.tls && !host.startsWith("/") && tlsOptionsOf(tls, name),
       enableChannelBinding: needsChannelBinding,
@@ -126,7 +125,7 @@ export class Connector {
       connectionTimeoutMillis: connectMs,
       keepAlive: true,
     };
-    const client = new Client(config);
+    const client: Client = new Client(config);
     checkPgClient(client);
     if (needsChannelBinding && !("enableChannelBinding" in client)) throw driverTooOld("pg", "8.14");
     const flags = Object.entries({ ...wish.settings, ...REQUIRED_SETTINGS, [WITNESS]: "on" }).map(

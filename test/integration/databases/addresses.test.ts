@@ -1,10 +1,12 @@
 /** What an address and a server's settings ask for is honoured on real servers, or refused by name. */
 
+import { spawnSync } from "node:child_process";
 import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
+import { Connector, readPostgresAddress } from "../../../runtime/drivers/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { dev, type Ready } from "../../system/dev.ts";
@@ -85,6 +87,74 @@ describe.skipIf(isMissing("postgres"))("PostgreSQL", () => {
       [`${server.urlOf("postgres")}?sslmode=no-verify&channel_binding=require`, "channel_binding=require"],
     ] as const)
       expect(await through(address, hasTls), address).toContain(why);
+  });
+
+  describe("the password file", () => {
+    const file = join(directory, "pgpass");
+    const [RIGHT, WRONG] = [String.raw`a\:b\\`, "*:*:*:*:wrong"];
+    const [LOGS_IN, REFUSED, NONE] = ["logs in", "authentication failed", "it wants a password"];
+    const BY_NAME = "host=localhost hostaddr=127.0.0.1";
+    // Debian's wrapper around psql would supply a host that is left out.
+    const BY_NUMBER = "host='' hostaddr=127.0.0.1";
+    beforeAll(() => server.sql("", String.raw`CREATE ROLE filed LOGIN PASSWORD 'a:b\'`));
+
+    function write(lines: string, mode = 0o600): void {
+      writeFileSync(file, lines.replace("PORT", String(server.port)));
+      chmodSync(file, mode);
+      vi.stubEnv("PGPASSFILE", file);
+      vi.stubEnv("PGPASSWORD", undefined);
+      vi.stubEnv("LC_ALL", "C");
+      onTestFinished(() => void vi.unstubAllEnvs());
+    }
+
+    async function logIn(host = "host=127.0.0.1") {
+      const address = `${host} port=${server.port} user=filed dbname=postgres sslmode=disable`;
+      const opening = new Connector(readPostgresAddress(address)).open({ name: "test", settings: {} });
+      const said = await opening.then(({ client }) => client.end()).then(() => LOGS_IN, String);
+      const psql = spawnSync("psql", ["-wXc", "SELECT 1", address], { encoding: "utf8" });
+      return { said, psqlSaid: psql.status === 0 ? LOGS_IN : psql.stderr };
+    }
+
+    const inBoth = (text: string) => ({
+      said: expect.stringContaining(text) as unknown,
+      psqlSaid: expect.stringContaining(text === NONE ? "no password supplied" : text) as unknown,
+    });
+
+    test.for<[rule: string, lines: string, expected: string, host?: string]>([
+      ["the first matching line counts", `127.0.0.1:PORT:postgres:filed:${RIGHT}\n${WRONG}\n`, LOGS_IN],
+      ["a wildcard hides later lines", `${WRONG}\n127.0.0.1:PORT:postgres:filed:${RIGHT}\n`, REFUSED],
+      ["an empty password hides later lines", `*:*:*:*:\n*:*:*:*:${RIGHT}`, NONE],
+      ["each field must match", `a:*:*:*:x\n*:1:*:*:x\n*:*:a:*:x\n*:*:*:a:x\n*:*:*:*:${RIGHT}`, LOGS_IN],
+      ["comments and short lines are skipped", `#${WRONG}\n*:*:*:*\n\n*:*:*:*:${RIGHT}\r\n`, LOGS_IN],
+      ["a backslash escapes any character", `\\${WRONG}\n*:*:*:f\\iled:${RIGHT}`, LOGS_IN],
+      ["a colon ends the password", `*:*:*:*:${RIGHT}:more`, LOGS_IN],
+      ["a last backslash belongs to the password", "*:*:*:*:a\\:b\\", LOGS_IN],
+      ["host counts before hostaddr", `127.0.0.1:*:*:*:x\nlocalhost:*:*:*:${RIGHT}`, LOGS_IN, BY_NAME],
+      ["hostaddr counts without a host", `localhost:*:*:*:x\n127.0.0.1:*:*:*:${RIGHT}`, LOGS_IN, BY_NUMBER],
+    ])("as in psql, %s", async ([, lines, expected, host]) => {
+      write(lines);
+      expect(await logIn(host)).toEqual(inBoth(expected));
+    });
+
+    test("as in psql, it gives way to PGPASSWORD unless that is empty", async () => {
+      write(`*:*:*:*:${RIGHT}`);
+      vi.stubEnv("PGPASSWORD", "");
+      expect(await logIn()).toEqual(inBoth(LOGS_IN));
+      vi.stubEnv("PGPASSWORD", "wrong");
+      expect(await logIn()).toEqual(inBoth(REFUSED));
+    });
+
+    test("as in psql, it is ignored until only its owner has access", async () => {
+      write(`*:*:*:*:${RIGHT}`, 0o640);
+      expect(await logIn()).toEqual({ ...inBoth(NONE), said: expect.stringContaining("chmod 600") });
+      chmodSync(file, 0o600);
+      expect(await logIn()).toEqual(inBoth(LOGS_IN));
+    });
+
+    test("a line for hostaddr serves if no line matches the host", async () => {
+      write(`127.0.0.1:*:*:*:${RIGHT}`);
+      expect((await logIn(BY_NAME)).said).toBe(LOGS_IN);
+    });
   });
 
   test("a socket, several hosts of which one takes writes, and a schema", async () => {
