@@ -168,6 +168,22 @@ test.each([
   expect(parametersOf(workload.next())).toEqual([{ x: value }]);
 });
 
+test("a directive counts in any case, and other comments that begin with the name stay comments", () => {
+  const lower = `-- nemcon: setup on all
+CREATE TABLE t (n);
+-- nemcon: transaction t weight 2
+-- nemcon: on bank-a
+SELECT 1;
+-- nemcon: on any
+-- nemcon: expect 1
+SELECT 2;`;
+  const upper = lower.replaceAll(/nemcon|setup|transaction|weight|expect|\bon\b/g, (word) => word.toUpperCase());
+  const expected = jobs(script(lower), 3);
+  expect(expected[0]?.branches).toHaveLength(2);
+  for (const text of [upper, lower.replace("nemcon: on any", "Nemcon: on any"), `-- Nemcon: one shop\n${lower}`])
+    expect(jobs(script(text), 3)).toEqual(expected);
+});
+
 const head = "-- nemcon: transaction t\n-- nemcon: on bank-a\n";
 test.each([
   ["SELECT 1;", 1, "outside a section"],

@@ -61,9 +61,11 @@ export interface KeptSum {
 export const GIVEN = ["number", "participant"];
 
 const DIRECTIVE = /^\s*--\s*nemcon:\s*(.*?)\s*$/;
+/** In another spelling only a directive's word makes a directive, since a comment may begin with "Nemcon:" too. */
+const RESPELLED_DIRECTIVE = /^\s*--\s*nemcon\s*:\s*((?:setup|transaction|on|expect|keep)(?:\s.*?)?)\s*$/i;
 const COMMAND = /^\s*\\(\S*)\s*(.*)$/;
 const SET = /^([A-Za-z_]\w*)\s+(\S.*)$/;
-const TRANSACTION = /^([\w-]+)(?:\s+weight\s+(\d+))?$/;
+const TRANSACTION = /^([\w-]+)(?:\s+weight\s+(\d+))?$/i;
 const directives = "setup on P, transaction NAME weight N, on P, expect N, keep NAME";
 
 /** The section that the parser is in. SQL lines belong to it until the next directive. */
@@ -107,7 +109,7 @@ class Reader {
     const lines = text.split(/\r?\n/);
     for (const [index, line] of lines.entries()) {
       const where = { file: this.file, line: index + 1 };
-      const [, directive] = DIRECTIVE.exec(line) ?? [];
+      const [, directive] = DIRECTIVE.exec(line) ?? RESPELLED_DIRECTIVE.exec(line) ?? [];
       const [, command, rest = ""] = COMMAND.exec(line) ?? [];
       if (directive !== undefined) this.direct(directive, where);
       else if (command !== undefined && this.isBetweenStatements()) this.command(command, rest, where);
@@ -130,11 +132,11 @@ class Reader {
     const rest = others.join(" ");
     this.finish();
     if (this.expected !== null) throw wrongAt(this.expected.where, "no statement follows this one");
-    switch (word) {
+    switch (word.toLowerCase()) {
       case "expect":
         return this.expect(rest, where);
       case "setup":
-        if (others[0] !== "on" || others.length !== 2)
+        if (others[0]?.toLowerCase() !== "on" || others.length !== 2)
           throw wrongAt(where, 'a setup is "setup on P" or "setup on all"');
         this.draft = null;
         this.reading = { kind: "setup", on: { name: others[1] ?? "", where } };
