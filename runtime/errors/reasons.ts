@@ -328,6 +328,13 @@ const table = {
     exit: exit.configuration,
     retryable: false,
   },
+  ADDRESS_NOT_UP: {
+    meaning: "This machine does not have the listening address.",
+    remedy: "Retry when the network is up, or correct the address.",
+    code: code.unavailable,
+    exit: exit.tryAgain,
+    retryable: true,
+  },
   PORT_TAKEN: {
     meaning: "Another process listens on the address.",
     remedy: "Stop the other process, or choose another port (0 chooses a free port).",

@@ -67,7 +67,7 @@ function ownAddresses(listened: string, config: PreparedNode["config"]): string[
   return [listened, fromOwnMachine(listened), ...told];
 }
 
-/** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
+/** @throws NemconError PORT_TAKEN, ADDRESS_NOT_UP, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
 export async function listen({ config, log }: PreparedNode, security: Security, front: Front): Promise<Listening> {
   const { nodes, callers, services, isBesideApplication, localListen, localServices, absent } = front;
   const authorize: Authorize = (...request) => callers.authorize(...request);

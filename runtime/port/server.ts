@@ -99,7 +99,7 @@ const LOCAL = "127.0.0.1:0";
 /** The largest number of calls at a time on one connection. Clients delay further ones. */
 const CALLS_AT_ONCE = 2_048;
 
-/** @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
+/** @throws NemconError PORT_TAKEN, ADDRESS_NOT_UP, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
 export async function serve(options: GrpcServerOptions): Promise<RunningServer> {
   const { address, keepalive = defaultKeepalive, security = ownMachine, takesTokens = () => false } = options;
   checkListen(address, security);
@@ -238,7 +238,7 @@ const nothing: LoadHttp = () => Promise.resolve((_request, response) => response
  * Checks that a server can listen on an address, without answering there. To be called before a first start writes
  * anything.
  *
- * @throws NemconError PORT_TAKEN, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID
+ * @throws NemconError PORT_TAKEN, ADDRESS_NOT_UP, ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID
  */
 export async function checkAddressIsFree(address: string, security: Security = ownMachine): Promise<void> {
   checkListen(address, security);
@@ -266,14 +266,20 @@ async function binding<Bound>(address: string, bound: Promise<Bound>): Promise<B
   }
 }
 
-function bindingError(address: string, cause: Error): NemconError {
+/** The errors of an address or a host name that may still come up, as during a boot. */
+const NOT_UP = /\b(EADDRNOTAVAIL|EAI_AGAIN|ENOTFOUND)\b/;
+
+export function bindingError(address: string, cause: Error): NemconError {
   const details = { address };
   if (cause.message.includes("EADDRINUSE")) {
     const message = `${address} is taken. ${describePortHolder(portOf(address))} Choose another port, or 0 for any free port.`;
     return new NemconError("PORT_TAKEN", message, { cause, details });
   }
   const message = `Can't listen on ${address} (host ${hostOf(address)}): ${cause.message}`;
-  return new NemconError("ADDRESS_INVALID", message, { cause, details });
+  return new NemconError(NOT_UP.test(cause.message) ? "ADDRESS_NOT_UP" : "ADDRESS_INVALID", message, {
+    cause,
+    details,
+  });
 }
 
 /** How long a server that stops refuses requests on open streams before it ends these, in milliseconds. */

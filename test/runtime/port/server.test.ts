@@ -1,6 +1,7 @@
 /** A server answers health and reflection, refuses what is too large, and says who holds its port. */
 
 import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { connect as connectTo, createServer, type Server as NetServer } from "node:net";
 import { once } from "node:events";
 import { createRequire } from "node:module";
@@ -27,6 +28,7 @@ import {
   type StatusToSend,
 } from "../../../runtime/grpc/index.ts";
 import { serve, type RunningServer } from "../../../runtime/port/index.ts";
+import { bindingError } from "../../../runtime/port/server.ts";
 import { checkListen, ownMachine } from "../../../runtime/net/index.ts";
 import { limits } from "../../../runtime/values/index.ts";
 
@@ -170,6 +172,22 @@ test("an error's long text is cut, and the connection serves on", async () => {
   const cut = expect.stringMatching(/^é{2048}… \(97952 more characters\)$/);
   expect(refused).toMatchObject({ reason: "INTERNAL", message: cut, details: { statement: cut } });
   expect(begun["transaction"]).toBe("c1.0001.00000001");
+});
+
+test.each([
+  ["listen EADDRNOTAVAIL: address not available 10.0.0.1:7410", true],
+  ["getaddrinfo EAI_AGAIN node-1", true],
+  ["getaddrinfo ENOTFOUND node-1", true],
+  ["listen EACCES: permission denied 10.0.0.1:80", false],
+])("the units of systemd keep starting a server after %j: %s", (message, restarts) => {
+  const { exitCode } = bindingError("node-1:7410", new Error(message));
+  expect(exitCode).toBe(restarts ? 75 : 78);
+  for (const name of ["nemcon", "nemcon-serve"]) {
+    const unit = readFileSync(new URL(`../../../deploy/${name}.service`, import.meta.url), "utf8");
+    const finalCodes = /^RestartPreventExitStatus=(.*)/m.exec(unit)?.[1]?.split(" ");
+    expect(finalCodes?.includes(String(exitCode))).toBe(!restarts);
+    expect(unit).toMatch(/^StartLimitIntervalSec=0$[^]*^\[Service\]/m);
+  }
 });
 
 describe("a taken port", () => {
