@@ -3,7 +3,7 @@
 import { Client, Pool } from "pg";
 import { expect, test } from "vitest";
 import { checkOptions } from "../../orm/enlist/options.ts";
-import { enlist } from "../../orm/index.ts";
+import { enlist, enlistSqlite } from "../../orm/index.ts";
 
 const client = { join: String } as never;
 const withMethods = (names: string) => Object.fromEntries(names.split(" ").map((name) => [name, String]));
@@ -41,6 +41,18 @@ test("an option that could let work escape is refused by name", () => {
   );
   expect(() => enlist(new Pool(), { client, services: { stock: "a" } })).toThrow("takes origins");
   expect(() => enlist(new Pool(), { route: "branch" })).toThrow("needs two options");
+});
+
+test("a client of libSQL gets the same advice wherever it is passed", () => {
+  const libsql = withMethods("execute executeMultiple batch transaction close");
+  for (const start of [
+    () => enlist(libsql),
+    () => enlist({ $client: libsql }),
+    () => enlistSqlite(libsql as never),
+    () => enlistSqlite({ client: libsql as never, participant: "shop" }),
+    () => enlistSqlite({ client, participant: "shop", open: () => libsql }),
+  ])
+    expect(start).toThrow(/^@libsql\/client can't join.*replace it with better-sqlite3/);
 });
 
 test("what can't be enlisted is refused by name", () => {

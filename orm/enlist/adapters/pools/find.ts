@@ -2,6 +2,7 @@
 
 import { propertyOf } from "../../../endings.ts";
 import { knexClientOf } from "../../../packages/knex.ts";
+import { isLibsql, NO_LIBSQL } from "../../../packages/libsql.ts";
 import { mysqlPoolOf } from "../../../packages/mysql2.ts";
 import { pgPoolOf } from "../../../packages/pg.ts";
 import { sequelizeManagerOf } from "../../../packages/sequelize.ts";
@@ -30,9 +31,10 @@ export function findPool(target: object): FoundPool {
   if (pg !== null) return ofPg(pg);
   const mysql = mysqlPoolOf(target);
   if (mysql !== null) return ofMysql(mysql);
+  if (isLibsql(target)) throw invalid(NO_LIBSQL);
   if (["prepare", "exec"].every((name) => typeof propertyOf(target, name) === "function")) throw invalid(SYNCHRONOUS);
   throw invalid(
-    "enlist takes a pool, Knex, Sequelize or TypeORM's DataSource. For Prisma, Drizzle and Kysely pass the pool that they were given, or on SQLite call enlistSqlite. " +
+    "enlist takes a pool, Knex, Sequelize or TypeORM's DataSource. For Prisma, Drizzle and Kysely pass the pool that they were given, or on SQLite call enlistSqlite with better-sqlite3. " +
       "A single client and Postgres.js can't be enlisted (docs/use/orms.md).",
   );
 }

@@ -5,6 +5,7 @@ import { sqlite } from "../../../../runtime/sql/index.ts";
 import type { Parameter, Value } from "../../../../runtime/values/index.ts";
 import { noStream } from "../../../branch.ts";
 import { propertyOf } from "../../../endings.ts";
+import { isLibsql, NO_LIBSQL } from "../../../packages/libsql.ts";
 import { branchOptions, type BranchOptions } from "../../routes/branch/session.ts";
 import { carryOnTo } from "../../calls/services.ts";
 import { currentContext } from "../../core/context.ts";
@@ -58,6 +59,7 @@ const LENDER = Symbol.for("nemcon.sqlite");
  * ```
  */
 export function enlistSqlite(given: SqliteOptions): SqliteService {
+  if (isLibsql(given) || isLibsql(propertyOf(given, "client"))) throw invalid(NO_LIBSQL);
   const { open: openOwn, ...others } = { ...given };
   checkOptions(others);
   if (openOwn !== undefined) checkFunction(openOwn, "The option open");

@@ -2,6 +2,7 @@
 
 import { toParameterValue, toSqliteValue, type Parameter, type SqlValue } from "../../../../runtime/values/index.ts";
 import { isSqliteDatabase, type PreparedStatement, type SqliteDatabase } from "../../../packages/better-sqlite3.ts";
+import { isLibsql, NO_LIBSQL } from "../../../packages/libsql.ts";
 import { invalid } from "../../options.ts";
 import type { DriverStatement, Loan } from "../../core/ports.ts";
 import { STRAY_WRITE } from "../../core/strict.ts";
@@ -87,6 +88,7 @@ export class OwnWork {
 
   private connect(): SqliteDatabase {
     const database = this.open();
+    if (isLibsql(database)) throw invalid(NO_LIBSQL);
     if (!isSqliteDatabase(database) || this.opened.has(database))
       throw invalid(
         'The option open must return a new connection of better-sqlite3 at each call: open: () => new Database("shop.db"). Other drivers are not supported.',
