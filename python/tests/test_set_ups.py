@@ -10,6 +10,7 @@ from django import db
 from django.core.signals import request_finished
 from sqlalchemy import create_engine, event
 from sqlalchemy.exc import DBAPIError
+from sqlalchemy.pool import StaticPool
 from stacks import NEVER_S, Alchemy, Django, Stack, admin, alias, sell, sold, url_for
 
 import nemcon
@@ -32,6 +33,38 @@ def test_another_database_or_driver_is_refused_at_the_join(url: str) -> None:
     service = enlist(engine)
     with pytest.raises(nemcon.NemconError, match="needs PostgreSQL"):
         service.join(MADE_UP, lambda: None)
+
+
+@pytest.mark.parametrize(
+    ("url", "options", "advice"),
+    [
+        ("sqlite://", {}, "with nemcon.join(ticket)"),
+        (url_for("psycopg"), {"poolclass": StaticPool}, "Use the default pool"),
+        (url_for("psycopg"), {}, None),
+    ],
+    ids=["database", "pool", "none"],
+)
+def test_an_engine_that_cannot_join_is_warned_of_and_serves_plain_work(
+    url: str, options: Any, advice: str | None, caplog: pytest.LogCaptureFixture
+) -> None:
+    engine = create_engine(url, **options)
+    enlist(engine)
+    warned = [text for text in caplog.messages if text.startswith("NEMCON_CANNOT_JOIN")]
+    assert [str(advice) in text for text in warned] == ([] if advice is None else [True])
+    with engine.connect() as connection:
+        assert connection.exec_driver_sql("SELECT 1").scalar() == 1
+    engine.dispose()
+
+
+@pytest.mark.parametrize(("backend", "is_warned"), [("sqlite3", True), ("postgresql", False), ("missing", False)])
+@pytest.mark.parametrize("site", ["wsgi"], indirect=True)
+def test_django_starts_on_any_database_and_warns_if_it_cannot_join(
+    site: Django, backend: str, is_warned: bool, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.setitem(db.connections.settings["default"], "ENGINE", f"django.db.backends.{backend}")
+        nemcon.django.Middleware(lambda request: None)
+    assert ("NEMCON_CANNOT_JOIN" in caplog.text, "with nemcon.join(ticket)" in caplog.text) == (is_warned, is_warned)
 
 
 @pytest.mark.parametrize(("default", "level"), [("SERIALIZABLE", "serializable"), ("AUTOCOMMIT", "read committed")])

@@ -11,16 +11,18 @@ from urllib.parse import quote
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
-from django.core.exceptions import RequestDataTooBig
+from django.core.exceptions import ImproperlyConfigured, RequestDataTooBig
 from django.core.handlers.asgi import ASGIHandler, ASGIRequest
 from django.core.handlers.wsgi import WSGIHandler
 from django.core.signals import request_finished
 from django.db import close_old_connections, connections
 from django.db.backends.signals import connection_created
 from django.db.models import QuerySet
+from django.db.utils import load_backend
 from django.http import HttpResponse, RawPostDataException
 
 from ._adapters import django_private as private
+from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
 from ._adapters.django_state import carried_state, note_plain_settings, plain_settings
 from ._adapters.service import BlockingService
 from ._calls.option import name_services
@@ -85,6 +87,7 @@ class Middleware:
 
     def __init__(self, get_response: Any) -> None:
         self._source = _enlisted()
+        _warn_of_database(self._source.alias)
         self._get_response = get_response
         self._is_async = iscoroutinefunction(get_response)
         if self._is_async:
@@ -282,6 +285,21 @@ def _read_stream(scope: Scope, response: Any) -> bytes:
     return b"".join(chunks)
 
 
+def _why_cannot_join(vendor: str) -> str | None:
+    if vendor == "postgresql":
+        return None
+    return f"nemcon.django needs PostgreSQL, and the database is {vendor}. {JOIN_EXPLICITLY}"
+
+
+def _warn_of_database(alias: str) -> None:
+    """Asks the backend's class, since a connection made at the start would be inherited by every task."""
+    # Django reports a wrong alias or backend at its first use.
+    with suppress(KeyError, ImportError, ImproperlyConfigured):
+        backend = load_backend(connections.settings[alias]["ENGINE"])
+        if (why := _why_cannot_join(backend.DatabaseWrapper.vendor)) is not None:
+            warn_cannot_join(why)
+
+
 class _AliasSource(Source):
     def __init__(self, database: str = "default", **options: Any) -> None:
         self.alias = database
@@ -304,9 +322,8 @@ class _AliasSource(Source):
 
     def borrow(self) -> Borrowed:
         own = connections[self.alias]
-        if own.vendor != "postgresql":
-            why = f"nemcon.django needs PostgreSQL, and the database is {own.vendor}."
-            raise NemconError("TICKET_REFUSED", f"{why} Use nemcon.join there (docs/reference/tickets.md).")
+        if (why := _why_cannot_join(own.vendor)) is not None:
+            raise NemconError("TICKET_REFUSED", why)
         if private.is_in_atomic_block(own):
             raise NemconError("TICKET_REFUSED", "A ticket can't join within atomic(). Put nemcon's middleware first.")
         is_from_pool = bool(self._pool_option()) and own.connection is None

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from sqlalchemy import Engine, NullPool, QueuePool, SingletonThreadPool, StaticPool, event, exc
 
 from ._adapters import sqlalchemy_private as private
+from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
 from ._adapters.service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
 from ._adapters.sqlalchemy_after_commit import defer_after_commit
 from ._adapters.sqlalchemy_objects import watch_objects
@@ -105,7 +106,21 @@ def enlist(
     defer_after_commit()
     watch_objects()
     _watch_all_engines()
+    if (why := _why_cannot_join(engine)) is not None:
+        warn_cannot_join(why)
     return Service(source)
+
+
+def _why_cannot_join(engine: Engine) -> str | None:
+    name, driver = engine.dialect.name, engine.dialect.driver
+    needs = f"enlist needs PostgreSQL with psycopg, psycopg2 or asyncpg, and the engine is {name}+{driver}."
+    if name != "postgresql":
+        return f"{needs} {JOIN_EXPLICITLY}"
+    if driver not in ("psycopg", "psycopg2", "asyncpg"):
+        return f"{needs} Use one of these drivers."
+    if isinstance(engine.pool, StaticPool | SingletonThreadPool):
+        return "StaticPool and SingletonThreadPool share connections among requests. Use the default pool."
+    return None
 
 
 class Service(BlockingService):
@@ -322,11 +337,8 @@ class _EngineSource(Source):
 
     def borrow(self) -> Borrowed:
         dialect = self._engine.dialect
-        if dialect.name != "postgresql" or dialect.driver not in ("psycopg", "psycopg2", "asyncpg"):
-            why = "enlist needs PostgreSQL, with psycopg, psycopg2 or asyncpg."
-            raise NemconError("TICKET_REFUSED", f"{why} Elsewhere use nemcon.join (docs/reference/tickets.md).")
-        if isinstance(self._engine.pool, StaticPool | SingletonThreadPool):
-            raise NemconError("TICKET_REFUSED", "StaticPool and SingletonThreadPool share connections among requests.")
+        if (why := _why_cannot_join(self._engine)) is not None:
+            raise NemconError("TICKET_REFUSED", why)
         try:
             connection = self._engine.connect()
         except exc.TimeoutError:
