@@ -5,6 +5,7 @@ import { ownerOf, type TransactionId } from "../../protocols/index.ts";
 import type { Clock } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import {
+  MOST_DESCRIBED,
   type DescribedRole,
   type FindRequest,
   type FoundTransaction,
@@ -68,7 +69,20 @@ export class CoordinatorDescription implements DescribedRole {
       committed: now.committed - before.committed,
       aborts: aborts.filter(({ count }) => count > 0),
       durations: now.durations.map((count, at) => count - (before.durations[at] ?? 0)),
+      streaks: this.streaks(),
     };
+  }
+
+  private streaks(): proto.AbortStreak[] {
+    const { runner, engine } = this.coordinator;
+    const longestFirst = runner.streaks.within(NOTES * NOTE_MS).toSorted((a, b) => b.count - a.count);
+    return longestFirst.slice(0, MOST_DESCRIBED).map(({ participant, count, firstMs, cause }) => ({
+      participant: engine.services.serviceOf(participant),
+      count,
+      forMs: this.clock.nowMs() - firstMs,
+      reason: cause.reason,
+      detail: cause.detail,
+    }));
   }
 
   candidates({ key }: FindRequest): TransactionId[] {

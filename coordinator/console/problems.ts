@@ -8,6 +8,7 @@ import { neverServed, processProblems } from "./process-problems.ts";
 import { counted, databaseName, listed, placeOf, sentence, step } from "./words.ts";
 
 type Group = Described["waitingGroups"][number] & { readonly at: Described };
+type Streak = NonNullable<Described["decisions"]>["streaks"][number];
 type Told = Pick<ClusterProblem, "kind" | "title" | "why" | "next"> & Partial<ClusterProblem>;
 
 /** Aborts are a problem from this share of all decisions on, and from this number. The alert NemconManyAborts has the same share. */
@@ -21,6 +22,7 @@ export function problemsOf(survey: Survey, view: Pick<ClusterOverview, "consumer
   const { heuristic, orphaned, waiting } = Object.groupBy(groups, ({ state }) =>
     state === "heuristic" || state === "orphaned" ? state : "waiting",
   );
+  const streaks = unexplainedStreaks(survey);
   return [
     ...heuristics(heuristic ?? []),
     ...orphans(orphaned ?? []),
@@ -32,7 +34,8 @@ export function problemsOf(survey: Survey, view: Pick<ClusterOverview, "consumer
     ...answers.flatMap((answer) => unlinked(answer, answers)),
     ...answers.flatMap(longOpen),
     ...view.consumers.flatMap((consumer) => ofConsumer(consumer, asking)),
-    ...manyAborts(answers, asking),
+    ...streaks.map((streak) => commitsNothing(streak, asking)),
+    ...manyAborts(answers, streaks, asking),
   ].map((told) => ({ forMs: null, transaction: "", count: 0, consumer: null, ...told }));
 }
 
@@ -311,8 +314,37 @@ function ofConsumer(view: ConsumerView, asking: string): Told[] {
   return [...(stuck ? [slow] : []), ...(parked > 0 ? [aside] : [])];
 }
 
-/** Only aborts that another try could mend count: the others are answers to what was asked. */
-function manyAborts(answers: readonly Described[], asking: string): Told[] {
+/** The longest streak of aborts at each participant, unless another problem names that participant's trouble. */
+function unexplainedStreaks({ answers, unanswered }: Survey): Streak[] {
+  const explained = new Set([
+    ...unanswered.map(({ node }) => node),
+    ...answers.filter((answer) => ofNode(answer).length > 0).map(({ service }) => service),
+  ]);
+  const long = answers
+    .flatMap(({ decisions }) => decisions?.streaks ?? [])
+    .filter(({ participant, count }) => count >= ABORTS.least && !explained.has(participant));
+  return Array.from(Map.groupBy(long, ({ participant }) => participant).values(), (own) =>
+    own.reduce((one, other) => (other.count > one.count ? other : one)),
+  );
+}
+
+function commitsNothing({ participant, count, forMs, reason, detail }: Streak, asking: string): Told {
+  const { meaning = "", remedy = "" } = aborts[reason] ?? {};
+  return {
+    kind: "aborts",
+    title: `Nothing commits at ${participant}: ${counted(count, "transaction", ["has", "have"])} aborted, the latest with ${reason}`,
+    why: detail === "" ? meaning : sentence(detail),
+    forMs,
+    count,
+    next: [step(remedy, "tx", "list", "--state", "aborted", "--coordinator", asking)],
+  };
+}
+
+/**
+ * Only aborts that another try could mend count: the others are answers to what was asked. A streak with the same reason
+ * replaces this problem, since it names the participant.
+ */
+function manyAborts(answers: readonly Described[], streaks: readonly Streak[], asking: string): Told[] {
   const all = answers.flatMap(({ decisions }) => decisions?.aborts ?? []);
   const sum = (counts: readonly { readonly count: number }[]): number =>
     counts.reduce((total, { count }) => total + count, 0);
@@ -320,6 +352,7 @@ function manyAborts(answers: readonly Described[], asking: string): Told[] {
   const decided = sum(all) + sum(answers.map(({ decisions }) => ({ count: decisions?.committed ?? 0 })));
   if (sum(failed) < Math.max(ABORTS.least, ABORTS.share * decided)) return [];
   const [[reason] = [""]] = [...Map.groupBy(failed, (each) => each.reason)].toSorted(([, a], [, b]) => sum(b) - sum(a));
+  if (streaks.some((streak) => streak.reason === reason)) return [];
   return [
     {
       kind: "aborts",

@@ -24,6 +24,7 @@ import type { AppliedAnswers } from "./applied-answers.ts";
 import type { SubmitCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
 import { Convoys, type ConvoysOptions, type StartedConvoy } from "../convoys/convoys.ts";
+import { AbortStreaks } from "./abort-streaks.ts";
 import { DecisionCounts } from "./decision-counts.ts";
 import type { WorkFirstSubmit } from "./enlistment.ts";
 import { type OnOutcome } from "./enlistment.ts";
@@ -86,6 +87,7 @@ export class TransactionRunner {
   private readonly checks: RunnerOptions["checks"];
   private readonly admission: RunnerOptions["admission"];
   readonly counts = new DecisionCounts();
+  readonly streaks: AbortStreaks;
   /** Submits whose work runs before their commit; each has a session too. */
   readonly enlistments = new Map<TransactionId, WorkFirstSubmit>();
   private readonly retries = new WaitingRetries();
@@ -100,6 +102,7 @@ export class TransactionRunner {
     this.checks = options.checks;
     this.admission = options.admission;
     const { engine, clock } = options;
+    this.streaks = new AbortStreaks(clock);
     this.convoys = new Convoys({
       ...options.convoys,
       engine,
@@ -165,8 +168,10 @@ export class TransactionRunner {
     const { transaction, protocol, answerWhen, timeoutMs } = request;
     // A decided transaction no longer counts as under way, even if a participant has not acknowledged it yet.
     const tookMs = this.admission.end(transaction);
-    if (answer.outcome === "committed") this.counts.committed(protocol, tookMs);
-    else if (answer.outcome === "aborted") this.counts.aborted(protocol, answer.reason);
+    if (answer.outcome === "committed") {
+      this.counts.committed(protocol, tookMs);
+      this.streaks.committed(request.branches);
+    } else if (answer.outcome === "aborted") this.countAbort(request, answer);
     this.options.spans?.decided(transaction, answer);
     this.options.applied.pass(knownAs, answer, answerWhen, timeoutMs - tookMs, this.named(transaction, onOutcome));
   }
@@ -203,7 +208,7 @@ export class TransactionRunner {
     this.sessions.end(session, cause);
     this.admission.end(transaction);
     if (cause === UNUSED_SPARE) this.options.queries.hide(transaction);
-    else if (cause !== READ) this.counts.aborted(protocol, cause.reason);
+    else if (cause !== READ) this.countAbort({ protocol, branches }, cause);
     this.options.spans?.decided(transaction, { outcome: "aborted", reason: cause.reason });
     const enlistment = this.enlistments.get(transaction);
     this.enlistments.delete(transaction);
@@ -211,6 +216,11 @@ export class TransactionRunner {
     const told = enlistment === undefined ? onOutcome : enlistment.onOutcome;
     const request = { transaction, protocol, branches, timeoutMs: this.timeOf(0) };
     this.engine.start(this.descriptor(request), true, cause, told && this.named(transaction, told));
+  }
+
+  private countAbort({ protocol, branches }: Pick<Started, "protocol" | "branches">, cause: Cause): void {
+    this.counts.aborted(protocol, cause.reason);
+    this.streaks.aborted(branches, cause);
   }
 
   checkServing(): void {

@@ -133,7 +133,17 @@ export const definitions: object = {
         forMs: { type: "double", id: 1 },
         committed: { type: "double", id: 2 },
         aborts: { rule: "repeated", type: "AbortCount", id: 3 },
-        durations: { rule: "repeated", type: "double", id: 4 }
+        durations: { rule: "repeated", type: "double", id: 4 },
+        streaks: { rule: "repeated", type: "AbortStreak", id: 5 }
+       }
+      },
+      AbortStreak: {
+       fields: {
+        participant: { type: "string", id: 1 },
+        count: { type: "double", id: 2 },
+        forMs: { type: "double", id: 3 },
+        reason: { type: "string", id: 4 },
+        detail: { type: "string", id: 5 }
        }
       },
       AbortCount: {

@@ -4,6 +4,7 @@ export type * from "./nemcon/v1/AbortBranchResponse.ts";
 export type * from "./nemcon/v1/AbortCount.ts";
 export type * from "./nemcon/v1/AbortRequest.ts";
 export type * from "./nemcon/v1/AbortResponse.ts";
+export type * from "./nemcon/v1/AbortStreak.ts";
 export type * from "./nemcon/v1/AbortTransactionRequest.ts";
 export type * from "./nemcon/v1/AbortTransactionResponse.ts";
 export type * from "./nemcon/v1/Acceptor.ts";

@@ -26,6 +26,8 @@ const decided = (committed: number, aborts: Record<string, number>, node = "c") 
   described(node, {
     decisions: { committed, aborts: Object.entries(aborts).map(([reason, count]) => ({ reason, count })) },
   });
+const streak = (count: number, reason = "CANNOT_PREPARE", node = "c") =>
+  described(node, { decisions: { aborts: [{ reason, count }], streaks: [{ participant: "a", count, reason }] } });
 const unlinked = described("c", { servers: [{ node: "a", role: "participant", address: "" }] });
 const STUCK = "The consumer mailer of mail at a is stuck, 3 messages behind";
 
@@ -37,6 +39,7 @@ test.each<[string, Described[]]>([
   ["a failing consumer without workers, for 5 s", [consumer({ failures: 1, workers: 0, oldestMs: 4_999 })]],
   ["a consumer that has taken everything", [consumer({ behind: 0, workers: 0, oldestMs: 60_000 })]],
   ["fewer than ten aborts", [decided(0, { TIMEOUT: 9 })]],
+  ["a streak of fewer than ten aborts", [streak(9)]],
   ["less than a quarter of aborts", [decided(31, { TIMEOUT: 10 })]],
   ["aborts that another try can't mend", [decided(0, { CONSTRAINT: 100 })]],
   ["aborts for a lock that is held", [decided(0, { LOCK_HELD: 100 })]],
@@ -77,6 +80,17 @@ test.each<[string, Described[], string]>([
   ["a failing consumer after 5 s", [consumer({ failures: 1, oldestMs: 5_000 })], STUCK],
   ["a consumer without workers after 5 s", [consumer({ workers: 0, oldestMs: 5_000 })], STUCK],
   ["a parked message at once", [consumer({ parked: 1 })], "1 message of mail at a is parked for mailer"],
+  [
+    "a participant that commits nothing, once",
+    [streak(10), streak(12, "STATEMENT_FAILED", "c2")],
+    "Nothing commits at a: 12 transactions have aborted, the latest with STATEMENT_FAILED",
+  ],
+  [
+    "that participant in place of the share of its aborts",
+    [streak(10, "TIMEOUT")],
+    "Nothing commits at a: 10 transactions have aborted, the latest with TIMEOUT",
+  ],
+  ["an outage in place of its streak", [streak(10), database({ outage: "refused" })], "The PostgreSQL of a is down"],
   [
     "a quarter of aborts over all coordinators",
     [decided(20, { CONFLICT: 4, TIMEOUT: 3 }), decided(0, { TIMEOUT: 3, CONSTRAINT: 10 }, "c2")],

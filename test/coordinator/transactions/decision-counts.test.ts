@@ -1,6 +1,7 @@
 /** Decided transactions are counted by protocol, outcome and reason. */
 
 import { expect, test } from "vitest";
+import { AbortStreaks } from "../../../coordinator/transactions/abort-streaks.ts";
 import { DecisionCounts } from "../../../coordinator/transactions/decision-counts.ts";
 import { Durations } from "../../../runtime/metrics/index.ts";
 
@@ -48,4 +49,22 @@ test("the metrics have a count for each protocol, outcome and reason, and durati
     { labels: { protocol: "2pc" }, value: durationsOf(1, 300) },
     { labels: { protocol: "3pc" }, value: durationsOf(1) },
   ]);
+});
+
+test("a streak counts the failures that a participant has caused since its last commit, and is told while it is recent", () => {
+  let nowMs = 5;
+  const streaks = new AbortStreaks({ nowMs: () => nowMs });
+  const both = [{ participant: "a" }, { participant: "b" }];
+  const counts = () => streaks.within(100).map(({ participant, count, firstMs }) => [participant, count, firstMs]);
+  streaks.aborted(both, { reason: "STATEMENT_FAILED", detail: "", participant: "a" });
+  nowMs = 1_000;
+  expect(counts()).toEqual([]);
+  streaks.aborted(both, { reason: "CONSTRAINT", detail: "", participant: "a" });
+  streaks.aborted(both, { reason: "TIMEOUT", detail: "", participant: null });
+  expect(counts()).toEqual([
+    ["a", 2, 5],
+    ["b", 1, 1_000],
+  ]);
+  streaks.committed([{ participant: "a" }]);
+  expect(counts()).toEqual([["b", 1, 1_000]]);
 });

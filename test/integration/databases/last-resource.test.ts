@@ -2,6 +2,7 @@
 
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import type { ClusterOverview } from "../../../service/http/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ExternalCluster, until } from "./cluster.ts";
 
@@ -65,6 +66,33 @@ describe.skipIf(isMissing("postgres"))("with max_prepared_transactions = 0", () 
     expect(await cluster.client.submit({ branches })).toMatchObject(refusal("last and other"));
     expect(await data()).toEqual(UNPAID);
     expect(await cluster.client.submit({ branches: [add("last", 1)], protocol: "3pc" })).toMatchObject(refusal("3pc"));
+  });
+
+  test("the console shows a participant that commits nothing, until it commits again", async () => {
+    const cluster = await ExternalCluster.start();
+    await cluster.bank(plain, "last");
+    const problems = async () => {
+      const response = await fetch(`http://${cluster.coordinator.address}/v1/cluster`);
+      return ((await response.json()) as ClusterOverview).problems.filter(({ kind }) => kind === "aborts");
+    };
+    const invite = () => cluster.client.transact((tx) => tx.on("last").invite(() => expect.unreachable()));
+    const submit = () => cluster.client.submit({ branches: [add("last", 1)], protocol: "3pc" });
+    for (let round = 0; round < 5; round += 1) await submit().then(invite);
+    const isShown = async () => {
+      // A problem ends a minute after its latest abort.
+      await invite();
+      return problems();
+    };
+    await expect
+      .poll(isShown)
+      .toMatchObject([
+        {
+          title: expect.stringMatching(/^Nothing commits at last.*CANNOT_PREPARE/),
+          why: expect.stringContaining("ALTER SYSTEM"),
+        },
+      ]);
+    await cluster.rows("last", "UPDATE account SET balance = 1");
+    await expect.poll(problems).toEqual([]);
   });
 
   test("no protocol calls an abort retryable if it can never commit over such a participant", async () => {

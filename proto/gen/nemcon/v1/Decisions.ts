@@ -2,12 +2,14 @@
 // Original file: proto/nemcon/v1/console.proto
 
 import type { AbortCount as _nemcon_v1_AbortCount, AbortCount__Output as _nemcon_v1_AbortCount__Output } from '../../nemcon/v1/AbortCount.ts';
+import type { AbortStreak as _nemcon_v1_AbortStreak, AbortStreak__Output as _nemcon_v1_AbortStreak__Output } from '../../nemcon/v1/AbortStreak.ts';
 
 export interface Decisions {
   'forMs'?: (number | string);
   'committed'?: (number | string);
   'aborts'?: (_nemcon_v1_AbortCount)[];
   'durations'?: (number | string)[];
+  'streaks'?: (_nemcon_v1_AbortStreak)[];
 }
 
 export interface Decisions__Output {
@@ -15,4 +17,5 @@ export interface Decisions__Output {
   'committed': (number);
   'aborts': (_nemcon_v1_AbortCount__Output)[];
   'durations': (number)[];
+  'streaks': (_nemcon_v1_AbortStreak__Output)[];
 }
