@@ -285,6 +285,7 @@ function externalDatabase(
     mustBeFirst: mustBeFirst && host.node === service,
     directory: host.replicas === null ? config.directory : undefined,
     confirmedAfter: confirmedCommitsIn(host.journal),
+    onOutsideWrite,
     onCommittedAgain: (id) =>
       onOutsideWrite(
         transactionOf(id),

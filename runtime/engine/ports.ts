@@ -199,6 +199,11 @@ export interface ResourceHost {
   committed(transaction: TransactionId): void;
   /** Whether the journal says that the branch has committed. It says so until the id is closed. */
   hasCommitted(transaction: TransactionId): boolean;
+  /**
+   * false: when this process started, the id was not closed, and the journal had no record of the branch, or only its
+   * abort. Only for a resource with its own log.
+   */
+  mayHaveCommittedBeforeStart?(transaction: TransactionId): boolean;
   /** false: the journal may be an older copy, so that a missing record proves nothing (journal-confirmation.ts). */
   isJournalConfirmed(): boolean;
   /** The branches that a restart may ask for again. */

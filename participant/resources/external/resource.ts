@@ -34,9 +34,12 @@ export type BranchEnding =
       readonly isPartial?: true;
     };
 
+/** What a database can use of the engine. */
+export type DatabaseHost = Pick<ResourceHost, "conflicts" | "mayHaveCommittedBeforeStart">;
+
 /** A promise is rejected if the database gave no answer. The request may have had its effect then. */
 export interface ExternalDatabase<Call extends ResourceCall = ResourceCall> {
-  attach?(host: Pick<ResourceHost, "conflicts">): void;
+  attach?(host: DatabaseHost): void;
   /** Runs `work` or `prepare`. `end` follows every result except a read-only vote. */
   execute(call: Call): Promise<ResourceResult>;
   /** Called after a restart for each prepared branch, with the redo of its vote. */

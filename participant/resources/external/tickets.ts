@@ -5,13 +5,19 @@
  */
 
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
-import type { LockHolder, ResourceHost, Scheduler } from "../../../runtime/engine/index.ts";
+import type { LockHolder, Scheduler } from "../../../runtime/engine/index.ts";
 import { Reader, Writer } from "../../../runtime/packing/index.ts";
 import { packResults, ticketAnswer, type TicketOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "./branch.ts";
 import { partId, transactionOf } from "./parts.ts";
-import { refusal, type BranchEnding, type BranchFailure, type ExternalDatabase } from "./resource.ts";
+import {
+  refusal,
+  type BranchEnding,
+  type BranchFailure,
+  type DatabaseHost,
+  type ExternalDatabase,
+} from "./resource.ts";
 
 /** What has become of a ticket in the database. */
 export type PartState =
@@ -117,7 +123,7 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
     this.options = options;
   }
 
-  attach(host: Pick<ResourceHost, "conflicts">): void {
+  attach(host: DatabaseHost): void {
     this.options.database.attach?.(host);
   }
 

@@ -2,7 +2,6 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
-import type { ResourceHost } from "../../../runtime/engine/index.ts";
 import type { OperationResult, SqlOperation } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "../external/branch.ts";
@@ -11,11 +10,12 @@ import type { EarlierBranches, ForeignBranch } from "../external/earlier-branche
 import { transactionOf } from "../external/parts.ts";
 import { SqlTickets } from "./tickets.ts";
 import { LockWatch } from "./lock-watch.ts";
+import { ManualCommits } from "./manual-commits.ts";
 import { NotificationSender } from "./notification-sender.ts";
 import { OwnRows } from "./own-rows.ts";
 import { Ownership, type OwnershipOptions } from "./ownership.ts";
 import { ConnectionPool } from "./pool.ts";
-import { unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";
+import { unavailable, type BranchEnding, type DatabaseHost, type ExternalDatabase } from "../external/resource.ts";
 import { resultsOf, SqlBranch, type SqlBranchSetting } from "./branch.ts";
 import {
   amended,
@@ -31,6 +31,8 @@ import type { ResultLimits } from "../../sql/results.ts";
 
 export interface SqlDatabaseOptions extends OwnershipOptions, SqlServerOptions, Pick<SqlBranchSetting, "convoyMs"> {
   readonly earlier: Pick<EarlierBranches, "take" | "noteOrphans">;
+  /** The database has a commit that no decision explains. Default: nobody is told. */
+  readonly onOutsideWrite?: (transaction: TransactionId, detail: string) => void;
 }
 
 const QUERY_CONNECTIONS = 4;
@@ -60,6 +62,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   private readonly queries: ConnectionPool;
   private readonly branches = new Map<TransactionId, SqlBranch>();
   private readonly marks = new OwnRows();
+  private readonly manualCommits = new ManualCommits((id, detail) => this.options.onOutsideWrite?.(id, detail));
   private readonly lockWatch: LockWatch;
   private readonly notifications: NotificationSender | undefined;
   /** What the names of this participant's branches begin with. */
@@ -103,8 +106,9 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     });
   }
 
-  attach({ conflicts }: Pick<ResourceHost, "conflicts">): void {
-    this.lockWatch.coordinators = conflicts;
+  attach(host: DatabaseHost): void {
+    this.lockWatch.coordinators = host.conflicts;
+    this.manualCommits.mayHaveCommitted = (transaction) => host.mayHaveCommittedBeforeStart?.(transaction) ?? true;
   }
 
   get takesConvoys(): boolean {
@@ -201,6 +205,7 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     this.busyMs = performance.now();
     if (ending.did === "commit") {
       this.marks.ids.add(transaction);
+      this.manualCommits.onEnded(transaction);
       this.tickets?.rows.ids.delete(transaction);
       this.notifications?.onCommit();
     }
@@ -287,13 +292,20 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
   async forget(needed: () => ReadonlySet<TransactionId>): Promise<void> {
     const { server } = this.options;
     const { run } = this.ownership;
-    const over = await this.marks.unneeded(await this.ownership.held(), () => this.committed(), needed);
+    const over = await this.marks.unneeded(await this.ownership.held(), () => this.listMarks(), needed);
+    this.manualCommits.beforeDeleting(over);
     if (over.length > 0 || this.ownership.mustAdvance) await this.ownership.advance();
     for (let at = 0; at < over.length; at += MARKS_AT_ONCE) {
       const some = over.slice(at, at + MARKS_AT_ONCE);
       await run(...server.deleteMarks(some));
       for (const id of some) this.marks.ids.delete(id);
     }
+  }
+
+  private async listMarks(): Promise<string[]> {
+    const marks = await this.committed();
+    this.manualCommits.onListed(marks, this.marks.ids);
+    return marks;
   }
 
   /** Reads committed data. @throws Refusal */

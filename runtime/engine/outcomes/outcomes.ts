@@ -188,6 +188,17 @@ export class Outcomes {
     return watermark !== undefined && isBelow(id, watermark);
   }
 
+  /** Returns a test for the ids that may have committed by now: closed ones, and those with any outcome but an abort. */
+  possibleCommits(): (id: TransactionId) => boolean {
+    const watermarks = new Map(this.watermarks);
+    const ended = new Set<TransactionId>();
+    for (const [id, { closed }] of this.kept) if (closed.outcome !== "aborted") ended.add(id);
+    return (id) => {
+      const watermark = watermarks.get(coordinatorOf(id));
+      return ended.has(id) || (watermark !== undefined && isBelow(id, watermark));
+    };
+  }
+
   /**
    * Whether a coordinator gave out an id after this node started. Then no crash of this node can have lost anything
    * about it, not even unforced records. The first watermark after the start arrives on a new link and is never older

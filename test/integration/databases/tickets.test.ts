@@ -500,6 +500,31 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       expect(await balances()).toEqual([101, 100, 3]);
     });
 
+    test("a part that is committed manually while the participant is down raises an alarm, and no other part does", async () => {
+      const { cluster, client, service, bank, balances } = await oneBank();
+      const commit = () => client.transact((tx) => tx.on("a").invite(service.adds(1)));
+      // This keeps the marks of decided commits, as a crash right after them does.
+      await bank.sql("CREATE RULE keep AS ON DELETE TO nemcon.marks DO INSTEAD NOTHING");
+      const { transaction: closed } = await commit();
+      const outcomes = cluster.running.get("a")?.participant.engine.outcomes;
+      await until("its id is closed", () => outcomes?.isClosed("c", closed) === true);
+      await commit();
+      const [committed, rolledBack] = [await client.begin(), await client.begin()];
+      await committed.on("a").invite(service.adds(10));
+      await rolledBack.on("a").invite(service.adds(10, 2));
+      await cluster.stop("a");
+      for (const name of await server.prepared())
+        await server.endByHand(bank.database, name, name.includes(committed.id) ? "COMMIT" : "ROLLBACK");
+      await bank.sql("DROP RULE keep ON nemcon.marks");
+      await cluster.serve("a");
+      await until("the marks are deleted", async () => (await bank.sql("TABLE nemcon.marks")).length === 0);
+      const alarms = cluster.said.split("\n").filter((line) => line.includes('"alarm"'));
+      expect(alarms.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+        { alarm: "outside-write", transaction: committed.id, msg: expect.stringContaining("committed it manually") },
+      ]);
+      expect(await balances()).toEqual([112, 100]);
+    });
+
     test("the vote waits until the synchronous standby has the PREPARE", async () => {
       const { cluster, client, service, bank, balances } = await oneBank();
       const tx = await client.begin();
