@@ -63,6 +63,20 @@ test.for([
   expect(stage.keyQuestions).toEqual([]);
 });
 
+test.for([
+  ["ann", []],
+  ["bob", ["b@1"]],
+] as const)("a key that %s takes at its default home answers only for that caller's key", async ([caller, asked]) => {
+  const stage = new Stage();
+  await begin(stage, { ...AT_A, formerKeyAt: [] });
+  const [session] = stage.sessions.all();
+  await stage.settled(
+    stage.calls.begin(sender(caller), "2pc", { key: { ...KEY, caller }, keyAt: "b", formerKeyAt: [] }),
+  );
+  expect(await stage.work(session!, UPDATE, { participant: "b" })).toMatchObject({ kind: "done" });
+  expect(stage.keyQuestions).toMatchObject(asked.map((to) => ({ to, heading: KEY })));
+});
+
 test("a home without a key is not asked", async () => {
   const stage = new Stage();
   expect(await begin(stage, { keyAt: "b" })).toMatchObject({ kind: "opened" });
