@@ -10,6 +10,11 @@ interface Ballot {
   readonly incarnation: number;
 }
 
+interface Acceptor {
+  readonly node: string;
+  readonly incarnation: number;
+}
+
 interface Proposal {
   readonly participant: string;
   readonly value: string;
@@ -28,6 +33,8 @@ export class Ballots {
   private readonly chosen = new Map<string, string>();
   /** By acceptor: its highest promise, and the last durable row of its journal when the promise was sent. */
   private readonly promised = new Map<string, { readonly ballot: Ballot; readonly row: number }>();
+  /** By incarnation of an acceptor: the ballots that it was asked for while it knew of no higher one, in order. */
+  private readonly askedInOrder = new Map<string, Ballot[]>();
   /**
    * The participants and the group, as soon as a message names them. A message about `*` means all branches without
    * naming them.
@@ -79,20 +86,32 @@ export class Ballots {
     return null;
   }
 
+  /** Takes a phase 1a message that an acceptor receives. */
+  asks({ node, incarnation }: Acceptor, message: Fields): void {
+    const { ballot } = message as Fields & { ballot: Ballot };
+    const asked = this.askedInOrder.get(`${node} ${incarnation}`) ?? [];
+    const before = [asked.at(-1), this.promised.get(node)?.ballot];
+    if (before.every((known) => known === undefined || compare(ballot, known) >= 0))
+      this.askedInOrder.set(`${node} ${incarnation}`, [...asked, ballot]);
+  }
+
   /**
    * Takes a phase 1b message that an acceptor sends. Messages that it sends to several leaders in one turn have no
-   * order.
+   * order. A promise that was made in order may leave after a higher one, because a node holds it back until peers
+   * have confirmed its journal.
    *
    * @param row the last row of its journal that was durable before
    */
-  promises(acceptor: string, message: Fields, row: number): string | null {
+  promises({ node: acceptor, incarnation }: Acceptor, message: Fields, row: number): string | null {
     const { ballot } = message as Fields & { ballot: Ballot };
     const known = this.promised.get(acceptor);
     if (known === undefined || compare(ballot, known.ballot) >= 0) {
       this.promised.set(acceptor, { ballot, row });
       return null;
     }
-    return known.row === row ? null : `${acceptor} promises ${textOf(ballot)} after ${textOf(known.ballot)}`;
+    const asked = this.askedInOrder.get(`${acceptor} ${incarnation}`) ?? [];
+    if (known.row === row || asked.some((each) => compare(each, ballot) === 0)) return null;
+    return `${acceptor} promises ${textOf(ballot)} after ${textOf(known.ballot)}`;
   }
 
   /** @returns why the chosen values contradict the decision; null: they don't */

@@ -120,7 +120,7 @@ class TraceJudge {
         return this.ballot(facts, event, (ballots) => ballots.accepts(event.node, event.message));
       case "promise":
         return this.ballot(facts, event, (ballots) =>
-          ballots.promises(event.node, event.message, this.nodeOf(event).sequence),
+          ballots.promises(event, event.message, this.nodeOf(event).sequence),
         );
       case "alone":
         facts.alone = facts.members.length === 0;
@@ -163,6 +163,7 @@ class TraceJudge {
     const { from, sent } = event;
     if (sent !== null && this.nodes.has(from) && !this.sentBy(from).has(sent))
       this.violated("messages", event, `${event.message.kind} from ${from} arrives, which ${from} never sent`);
+    if (event.message.kind === "phase-1a") (this.factsOf(event).ballots ??= new Ballots()).asks(event, event.message);
   }
 
   private step(event: Of<"step">): void {

@@ -82,6 +82,28 @@ test.each([...names, "mixed"] as const)("the traces of %s pass the judges of rea
   }
 });
 
+test("a promise that was held back may leave after a higher one, unless it was asked for after that one", async () => {
+  const events: TraceEvent[] = [];
+  await runSchedule(drawSchedule("paxos-commit-fast", 993_839_855), { trace: (event) => events.push(event) });
+  const trace = [...mergeTraces([events])];
+  expect(judgeTrace(trace).violations).toEqual([]);
+
+  // A1 holds back its promises to C2, and meanwhile it promises ballot 3 to C. Here C2 asks for its ballots after that.
+  const ballotOf = (event: TraceEvent, kind: string) =>
+    event.node === "A1" &&
+    "message" in event &&
+    event.transaction.startsWith("C.0002.00000002") &&
+    event.message.kind === kind
+      ? (event.message["ballot"] as { counter: number; node: string })
+      : null;
+  const isEarly = (event: TraceEvent) =>
+    ballotOf(event, "phase-1a")?.node === "C2" && ballotOf(event, "phase-1a")!.counter < 3;
+  const after = trace.findIndex((event) => ballotOf(event, "phase-1b")?.counter === 3) + 1;
+  const before = trace.slice(0, after);
+  const reordered = [...before.filter((event) => !isEarly(event)), ...before.filter(isEarly), ...trace.slice(after)];
+  expect(judgeTrace(reordered).violations.map(({ rule }) => rule)).toEqual(["chosen", "chosen"]);
+});
+
 test("an answer that an operator has forced is listed as heuristic, and breaks no rule of traces", async () => {
   const events: TraceEvent[] = [];
   await runSchedule(drawSchedule("3pc", 85_867_112), { trace: (event) => events.push(event) });
