@@ -50,7 +50,7 @@ function become(node, flags) {
     // A terminal sends Ctrl-C to the whole group: passed on, the child would get it twice, and twice means at once.
     process.on(signal, () => process.stdin.isTTY || child.kill(signal));
   }
-  for (const signal of ["SIGTERM", "SIGUSR2"]) process.on(signal, () => child.kill(signal));
+  for (const signal of ["SIGTERM", "SIGUSR1", "SIGUSR2"]) process.on(signal, () => child.kill(signal));
   // npx and npm end at SIGTERM without passing it on.
   if (process.env.npm_command !== undefined) {
     const parent = process.ppid;

@@ -6,8 +6,8 @@ import type { Output } from "./output.ts";
 
 const stopSignals = ["SIGINT", "SIGTERM"] as const;
 const SIGNAL_EXIT = { SIGINT: 130, SIGTERM: 143 } as const;
-/** Signals that are passed on to a command which nemcon runs. SIGUSR1 starts Node's debugger. */
-const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2"] as const;
+/** Signals that are passed on to a command which nemcon runs. Without a listener, SIGUSR1 would start Node's debugger. */
+const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
 
 export class Shell {
   readonly output: Output;

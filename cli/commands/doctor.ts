@@ -6,7 +6,7 @@ import { roles, type Role } from "../../runtime/config/index.ts";
 import { isUrl } from "../../runtime/values/index.ts";
 import { verdictOf, type Check } from "../doctor/check.ts";
 import { checkConfig, checkDatabase, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";
-import { checkParticipant, configFor } from "../doctor/database.ts";
+import { checkOutbox, checkParticipant, configFor } from "../doctor/database.ts";
 import { checkDatabaseModule, checkNode, checkPorts } from "../doctor/installation.ts";
 import { checkServed } from "../doctor/served.ts";
 import type { Json } from "../../service/index.ts";
@@ -23,6 +23,7 @@ interface Options {
   readonly connections?: string;
   readonly recursiveTriggers?: "on" | "off";
   readonly foreignKeys?: "on" | "off";
+  readonly outbox?: string;
   readonly accept?: boolean;
 }
 
@@ -51,17 +52,23 @@ async function examine(options: Options, shell: Shell): Promise<void> {
     if (config !== undefined && role !== undefined) checks.push(...(await checkConfig(role, config)));
     if (config !== undefined && machine !== undefined) checks.push(...(await checkMachine(config, machine)));
     if (directory !== undefined) checks.push(...(await checkDirectory(directory)));
-    if (database !== undefined)
-      checks.push(
-        ...(await (isUrl(database) ? checkParticipant(configFor(database)) : checkDatabase(database, options))),
-      );
+    if (database !== undefined) checks.push(...(await checkGivenDatabase(database, options)));
   }
   print(checks, shell.output);
   shell.exitCode = verdictOf(checks);
 }
 
+async function checkGivenDatabase(database: string, options: Options): Promise<readonly Check[]> {
+  const { outbox = process.env["NEMCON_OUTBOX"] } = options;
+  if (isUrl(database)) return checkParticipant(configFor(database, outbox));
+  return [
+    ...(await checkDatabase(database, options)),
+    ...(outbox ? await checkOutbox(configFor(database, outbox)) : []),
+  ];
+}
+
 async function examineServed(databases: readonly string[], options: Options, shell: Shell): Promise<void> {
-  const { journal, connections, recursiveTriggers, foreignKeys } = options;
+  const { journal, connections, recursiveTriggers, foreignKeys, outbox } = options;
   const other = (["config", "role", "machine", "directory", "database", "accept"] as const).find(
     (name) => name in options,
   );
@@ -72,6 +79,7 @@ async function examineServed(databases: readonly string[], options: Options, she
     ...(connections && { connections }),
     ...(recursiveTriggers && { recursiveTriggers }),
     ...(foreignKeys && { foreignKeys }),
+    ...(outbox && { outbox }),
   });
   print(checks, shell.output);
   shell.exitCode = verdictOf(checks);
@@ -109,6 +117,7 @@ export function define(command: Command, shell: Shell): void {
       new Option("--recursive-triggers <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]),
     )
     .addOption(new Option("--foreign-keys <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]))
+    .option("--outbox <table>", "with --database or NAME=DATABASE: check this outbox table")
     .option("--config <file>", "check a configuration file and the files that it names; needs --role, or --machine")
     .addOption(new Option("--role <role>", "the role of the server that --config belongs to").choices(roles))
     .option("--machine <name>", "the machine to check, where --config is the file of a cluster (nemcon serve)")
@@ -124,6 +133,8 @@ export function define(command: Command, shell: Shell): void {
       if (options.connections !== undefined) throw usage("--connections needs NAME=DATABASE.");
       if ((options.recursiveTriggers ?? options.foreignKeys) !== undefined && options.database === undefined)
         throw usage("--recursive-triggers and --foreign-keys need NAME=DATABASE or --database.");
+      if (options.outbox !== undefined && options.database === undefined)
+        throw usage("--outbox needs NAME=DATABASE or --database.");
       if (isUrl(options.journal ?? ""))
         throw usage("The address of a journal database needs NAME=DATABASE, as for nemcon serve.");
       if (options.accept === true && options.journal === undefined) throw usage("--accept needs --journal.");

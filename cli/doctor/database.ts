@@ -6,8 +6,8 @@ import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 
 /** That of a participant of which nothing is said but its database. @throws NemconError CONFIG_INVALID */
-export function configFor(database: string): ParticipantConfig {
-  const flags = { node: "participant", database, coordinators: "127.0.0.1:7410" };
+export function configFor(database: string, outbox?: string): ParticipantConfig {
+  const flags = { node: "participant", database, coordinators: "127.0.0.1:7410", ...(outbox && { outbox }) };
   return loadConfig("participant", { file: null, environment: process.env, flags });
 }
 
@@ -22,7 +22,7 @@ export async function checkParticipant(config: ParticipantConfig, isAlone = true
     } catch (error) {
       checks.push(failedBy("operations", error));
     }
-  if (config.outbox) checks.push(...(await checkOutbox(config)));
+  checks.push(...(await checkOutbox(config)));
   if (!isUrl(config.database)) return checks;
   try {
     const { findings, unreachable } = await examineDatabase(config);
@@ -45,7 +45,8 @@ export async function checkParticipant(config: ParticipantConfig, isAlone = true
   }
 }
 
-async function checkOutbox(config: ParticipantConfig): Promise<readonly Check[]> {
+export async function checkOutbox(config: ParticipantConfig): Promise<readonly Check[]> {
+  if (!config.outbox) return [];
   const { examineOutbox } = await import("../../participant/outbox/examine.ts");
   // Another check reports a database that gives no answer.
   return examineOutbox(config).then(

@@ -6,7 +6,7 @@ import { exit } from "../../runtime/errors/index.ts";
 import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { failed, ok, warning, type Check } from "./check.ts";
 import { checkDatabase } from "./data.ts";
-import { checkConnections, checkParticipant } from "./database.ts";
+import { checkConnections, checkOutbox, checkParticipant } from "./database.ts";
 
 /** @throws NemconError USAGE, CONFIG_INVALID */
 export async function checkServed(
@@ -23,7 +23,8 @@ export async function checkServed(
 
 async function checkOne(config: ParticipantConfig): Promise<readonly Check[]> {
   if (isUrl(config.database)) return checkParticipant(config, false);
-  if (existsSync(config.database)) return checkDatabase(config.database, config);
+  if (existsSync(config.database))
+    return [...(await checkDatabase(config.database, config)), ...(await checkOutbox(config))];
   // It may be a mistyped address with a password, so it is not repeated.
   return [
     failed(

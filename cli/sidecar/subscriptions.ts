@@ -60,9 +60,11 @@ export class Subscriptions {
     const { signal } = this.stopped;
     const name = `The subscription ${source.participant}/${source.topic}`;
     const note = (text: string): void => log.warn(withoutTokens(`${name}: ${text}`));
-    const onBegin = (): void => log.info(withoutTokens(`${name} delivers to ${target.address}`));
-    await this.waitForPort(new URL(target.address), note);
     let logged = "";
+    const onBegin = (): void => {
+      if (logged === "") log.info(withoutTokens(`${name} delivers to ${target.address}`));
+    };
+    await this.waitForPort(new URL(target.address), note);
     while (!signal.aborted)
       try {
         await carry(client, target, { source, consumer, attempts: ATTEMPTS, signal, note, onBegin });

@@ -159,12 +159,18 @@ export class Consumer<Body> {
   async run(): Promise<void> {
     const { time, connectMs } = this.ports;
     const untilMs = time.nowMs() + connectMs;
-    for (let failures = 0; !this.stop.aborted;) {
-      const error = await this.follow(() => {
-        if (failures > 0) this.goesOn();
-        failures = 0;
-        this.wasServed = true;
-      });
+    let failures = 0;
+    let isRefused = false;
+    const onServed = (): void => {
+      this.wasServed = true;
+      // A coordinator serves the stream before the participant refuses it, so only a batch ends a refusal.
+      if (isRefused) return;
+      if (failures > 0) this.goesOn();
+      failures = 0;
+    };
+    while (!this.stop.aborted) {
+      const error = await this.follow(onServed);
+      isRefused = error.reason === "CALLER_REFUSED";
       if (this.stop.aborted) break;
       if (this.wasServed ? hopeless.has(error.reason) : !error.retryable || time.nowMs() > untilMs) throw error;
       failures += 1;

@@ -32,6 +32,8 @@ const SURVEY_MS = 10_000;
 /** Conflicts, restarts and an application that is creating its table pass within this time, and are not logged. */
 const WARN_AFTER_MS = 3_000;
 const WARN_AGAIN_MS = 600_000;
+/** How many bad rows of a batch are logged with their reasons. */
+const LOGGED_BAD_ROWS = 10;
 
 class UnfitTable extends Error {}
 
@@ -149,18 +151,18 @@ export class OutboxMover {
     const bad = rows.filter((row) => row.kind === "bad");
     const messages = good.map(({ message }) => message);
     if (good.length > 0) await commit(table.deleting(good), messages);
-    const [first] = bad;
-    if (first === undefined) return;
+    if (bad.length === 0) return;
     await this.park(bad);
-    const others = bad.length > 1 ? `, and so are ${bad.length - 1} more bad rows` : "";
-    log.error(
-      `The row ${first.id} of the outbox ${table.name} is parked under the id -${first.id}${others}. ${first.why} Delete or correct the parked rows, and send them by: ${table.releasing}`,
-    );
+    const remedy = `Delete or correct the parked rows, and send them by: ${table.releasing}`;
+    for (const { id, why } of bad.slice(0, LOGGED_BAD_ROWS))
+      log.error(`The row ${id} of the outbox ${table.name} is parked under the id -${id}. ${why} ${remedy}`);
+    if (bad.length > LOGGED_BAD_ROWS)
+      log.error(`In all, ${bad.length} rows of this batch of the outbox ${table.name} are parked. ${remedy}`);
   }
 
   private async park(rows: readonly OutboxRow[]): Promise<void> {
     await this.ports.commit(this.ports.table.parking(rows), []);
-    this.parkedRows += rows.length;
+    this.surveyedMs = Number.NEGATIVE_INFINITY;
   }
 
   private noteFailure(thrown: unknown): void {

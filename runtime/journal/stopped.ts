@@ -35,18 +35,19 @@ const OF_COPIES = ["JOURNAL_DAMAGED", "JOURNAL_SHORTENED", "JOURNAL_RESTORED", "
 /** Changes nothing. @throws NemconError if the journal belongs to another node, or can't be read for another reason */
 export function readStopped(file: string, identity: JournalIdentity): StoppedJournal {
   const reader = new StoppedReader();
-  let refusal: NemconError | null = null;
+  const refusals: NemconError[] = [];
   const attempt = (read: () => unknown): void => {
     try {
       read();
     } catch (thrown) {
       if (!NemconError.is(thrown) || !OF_COPIES.includes(thrown.reason)) throw thrown;
-      refusal ??= thrown;
+      refusals.push(thrown);
     }
   };
   attempt(() => loadJournal({ ...identity, file, own: false, acceptWitness: false }));
   if (!isEmpty(file)) attempt(() => reader.read(file));
   const { meta, history, seen, services, commits } = reader;
+  const [refusal = null] = refusals;
   const isOwn = meta?.cluster === identity.cluster && (meta.succession?.service ?? meta.node) === identity.node;
   if (meta !== null && !isOwn && refusal !== null) throw refusal;
   return { file, refusal, meta, history, seen, services, commits };

@@ -7,7 +7,7 @@ import type { RoundStep } from "../harness/rounds.ts";
 import type { Stage } from "../harness/stage.ts";
 import { processMiB } from "../processes/usage.ts";
 import type { DrainMeasurement } from "./figures.ts";
-import { OUTBOX, type Backlog } from "./ways.ts";
+import { OUTBOX, type OutboxFill } from "./ways.ts";
 
 const POLL_MS = 50;
 /** The backlog of a run without a warm-up, which only shows that the benchmark works. */
@@ -29,7 +29,7 @@ export async function outboxStep(stage: Stage, servers: BenchDatabases): Promise
   await cluster.reach();
   const rows = stage.warmUpSeconds === 0 ? QUICK_ROWS : OUTBOX.rows;
   const run = async (round: number): Promise<DrainMeasurement[]> => {
-    const backlog: Backlog = { url: database.url, table: `backlog_${round}`, topic: `round-${round}`, rows };
+    const backlog: OutboxFill = { url: database.url, table: `backlog_${round}`, topic: `round-${round}`, rows };
     await database.rows(definitionOf(backlog.table));
     const writingMs = await stage.load.call<number>("fillOutbox", backlog);
     const startMs = performance.now();

@@ -8,7 +8,7 @@ import { enlist } from "../../../orm/index.ts";
 import { ADD } from "../databases/accounts.ts";
 import { inTransaction } from "../databases/service.ts";
 import { reach } from "../load/turns.ts";
-import { BATCH, EVENTS_IN_FLIGHT, OUTBOX, type Backlog, type EventTurn, type EventWay } from "./ways.ts";
+import { BATCH, EVENTS_IN_FLIGHT, OUTBOX, type OutboxFill, type EventTurn, type EventWay } from "./ways.ts";
 
 export interface EventServicePlan {
   readonly url: string;
@@ -125,7 +125,7 @@ export const methods = {
   },
 
   /** Commits each row alone. @returns how long that took, in milliseconds */
-  fillOutbox: async ({ url, table, topic, rows }: Backlog): Promise<number> => {
+  fillOutbox: async ({ url, table, topic, rows }: OutboxFill): Promise<number> => {
     const pool = new Pool({ connectionString: url, max: OUTBOX.writers });
     const insert = { name: table, text: `INSERT INTO ${table} (topic, message_key, body) VALUES ($1, $2, $3)` };
     let next = 0;

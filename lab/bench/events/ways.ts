@@ -32,7 +32,7 @@ export interface EventTurn {
 
 export const OUTBOX = { title: "the mover of an outbox table, with a backlog", rows: 100_000, writers: 8 } as const;
 
-export interface Backlog {
+export interface OutboxFill {
   readonly url: string;
   readonly table: string;
   readonly topic: string;

@@ -163,6 +163,7 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
     await expect.poll(app.ids).toEqual([-6, -5, -4, -3, -2, -1]);
     await expect.poll(() => app.metric("nemcon_outbox_parked_rows")).toBe(6);
     expect(app.logged()).toMatch(/The row 1 of the outbox outbox is parked under the id -1.*is not JSON/);
+    await expect.poll(() => app.logged()).toMatch(/The row 2 .* It has no topic/);
     const [release = ""] = /UPDATE .*/.exec(app.logged()) ?? [];
     await app.sql("DELETE FROM outbox WHERE id < -1", "UPDATE outbox SET body = '{}'", release);
     expect(await app.take(1)).toEqual(["k {}"]);
@@ -223,7 +224,7 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
       const back = ["UPDATE nemcon.nodes SET generation = 0", "INSERT INTO outbox VALUES (1, 't', 'k', '1')"];
       await app.sql("BEGIN", ...back, others, "COMMIT");
       await expect.poll(app.logged).toMatch(/UPDATE nemcon\S+ SET generation/);
-      await expect.poll(app.fences).toContain("restored");
+      await expect.poll(() => app.fences()).toContain("restored");
       await app.whileStopped(() => app.sql(/UPDATE nemcon\S+ SET generation[^']*'[^']*'/.exec(app.logged())![0]));
       await expect.poll(app.ids).toEqual([-1]);
       await app.sql(insert("'t', 'k', '2'"));

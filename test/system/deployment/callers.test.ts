@@ -208,6 +208,15 @@ test("a token does in place of a certificate, over gRPC too", async () => {
   client.close();
 });
 
+test("a consumer that only the participant refuses says so", async () => {
+  const client = connect(coordinator, { tls: nodes.tlsOf("shop") });
+  onTestFinished(() => client.close());
+  const told = await new Promise((onNotice) => {
+    void client.consume("changes", { at: "payments", as: "shop", onNotice }, () => Promise.resolve());
+  });
+  expect(told).toMatchObject({ kind: "waits", text: expect.stringContaining("shop may not use messages") });
+});
+
 test("a wrong token, and none, are refused", async () => {
   const asked = (shown: Shown) => nodes.ask(coordinator, "/v1/transactions/coordinator-1.0001.00000001", shown);
   expect(await asked({ token: token.replace(/./, (first) => (first === "0" ? "1" : "0")) })).toMatchObject({

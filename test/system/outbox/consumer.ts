@@ -3,7 +3,7 @@
  * deliveries after their commit, so the sidecar has to repeat them.
  */
 
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
 import Database from "better-sqlite3";
 
@@ -19,11 +19,15 @@ const handle = database.transaction((id: string, { source, subject, data }: Reco
 });
 let handled = 0;
 
-createServer(async (request, response) => {
+async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const event = (await json(request).catch(() => null)) as Record<string, string> | null;
-  if (event === null || request.headers["nemcon-token"] !== process.env["NEMCON_SUBSCRIPTION_TOKEN"])
-    return void response.writeHead(403).end();
+  if (event === null || request.headers["nemcon-token"] !== process.env["NEMCON_SUBSCRIPTION_TOKEN"]) {
+    response.writeHead(403).end();
+    return;
+  }
   const isNew = handle.immediate(String(request.headers["webhook-id"]), event);
   if (isNew && (handled += 1) % 50 === 0) request.socket.destroy();
   else response.end();
-}).listen(Number(port), "127.0.0.1");
+}
+
+createServer((request, response) => void answer(request, response)).listen(Number(port), "127.0.0.1");

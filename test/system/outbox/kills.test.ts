@@ -23,7 +23,7 @@ interface Victim {
   start(): Promise<unknown>;
 }
 
-async function exchange(
+async function expectExchange(
   group: ReturnType<typeof replicas>,
   { urls, nodes, servers }: { urls: Record<string, string>; nodes: ReplicaProcess[]; servers: Victim[] },
 ): Promise<void> {
@@ -103,7 +103,7 @@ test("on SQLite each committed row takes effect once, in order for its key", asy
   const shop = join(group.directory, "shop.db");
   new Database(shop).exec(`${outboxDefinition("sqlite")} ${SENT}`).close();
   const node = await group.add("one", "serve", `shop=${shop}`, "--outbox", "outbox");
-  await exchange(group, { urls: { shop }, nodes: [node], servers: [] });
+  await expectExchange(group, { urls: { shop }, nodes: [node], servers: [] });
 });
 
 test.skipIf(isMissing("postgres") || isMissing("mariadb"))(
@@ -119,6 +119,6 @@ test.skipIf(isMissing("postgres") || isMissing("mariadb"))(
     const command = ["serve", `shop=${urls.shop}`, `stock=${urls.stock}`, "--journal", postgres.urlOf("journal")];
     const flags = ["--outbox", "shop=outbox,stock=outbox"];
     const nodes = [await group.add("a", ...command, ...flags), await group.add("b", ...command, ...flags)];
-    await exchange(group, { urls, nodes, servers: [postgres, mariadb] });
+    await expectExchange(group, { urls, nodes, servers: [postgres, mariadb] });
   },
 );

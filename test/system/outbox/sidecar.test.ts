@@ -16,7 +16,7 @@ const server = require("node:http").createServer(async (request, response) => {
   response.end();
 });
 setTimeout(() => server.listen(process.argv[2].split(":")[1], "127.0.0.1"), 500);
-process.on("SIGHUP", () => say("reload")).on("SIGTERM", () => {
+process.on("SIGUSR1", () => say("reload")).on("SIGTERM", () => {
   const insert = "INSERT INTO outbox (topic, body) VALUES ('t', '3')";
   require("node:child_process").execFileSync("sqlite3", ["-cmd", ".timeout 60000", "app.db", insert]);
   say("stop");
@@ -51,11 +51,16 @@ test("a subscription outlasts a reload and ends before the application, and a re
   const start = `nemcon sidecar --database app.db --outbox outbox --log-level warn --subscribe app/t=http://127.0.0.1:7483/ \\
     -- node listener.cjs 127.0.0.1:7483 2>>log & sidecar=$!`;
   await terminal.save(LISTENER);
+  await sql("CREATE TABLE other (id)");
+  for (const database of ["--database app.db", "app=app.db"])
+    expect(await terminal.run(`nemcon doctor ${database} --outbox outbox || true`)).toMatch(
+      /no such table.*AUTOINCREMENT/,
+    );
   await sql(outboxDefinition("sqlite"));
   await send(1);
   await terminal.run(`touch heard; ${start}`);
   await heard("1");
-  await terminal.run("kill -HUP $sidecar");
+  await terminal.run("kill -USR1 $sidecar");
   await heard("1 reload");
   await send(2);
   await heard("1 reload 2");

@@ -63,20 +63,20 @@ async function machine() {
     stop,
     commit,
     withClient,
-    async during(words: readonly string[], use: (client: Client) => Promise<unknown> = commit): Promise<void> {
+    during: async (words: readonly string[], use: (client: Client) => Promise<unknown> = commit): Promise<void> => {
       const running = start(words);
       const ended = running.finished.then(({ stderr }) => Promise.reject(new Error(stderr)));
       await Promise.race([withClient(use), ended]);
       await stop(running);
     },
-    async backUp(name: string): Promise<void> {
+    backUp: async (name: string): Promise<void> => {
       expect(await nemcon(["operator", "backup", fileOf(name), `${fileOf(name)}.copy`])).toMatchObject({ code: 0 });
     },
-    putBack(name: string): void {
+    putBack: (name: string): void => {
       for (const ending of ["-wal", "-shm"]) rmSync(fileOf(name) + ending, { force: true });
       copyFileSync(`${fileOf(name)}.copy`, fileOf(name));
     },
-    read(name: string, query = "SELECT count(*) FROM item"): unknown[] {
+    read: (name: string, query = "SELECT count(*) FROM item"): unknown[] => {
       const database = new Database(fileOf(name));
       const values = database.prepare(query).pluck().all();
       database.close();
@@ -92,7 +92,7 @@ function adviceIn(text: string): string[] {
   return command.split(" ").map((word) => word.replaceAll("'", ""));
 }
 
-async function run(words: readonly string[]): Promise<string> {
+async function expectToRun(words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await nemcon(words);
   expect(code, stderr).toBe(0);
   return stdout;
@@ -103,7 +103,7 @@ describe("under serve", () => {
     const { serve, data, during, start, commit, backUp, putBack, fileOf, read } = await machine();
     const restore = async (): Promise<unknown> => {
       expect((await start(serve).finished).stderr).toContain("run the same nemcon serve once with --restore");
-      return JSON.parse(await run([...serve, "--restore", ...AGREED, "--json"])).restores;
+      return JSON.parse(await expectToRun([...serve, "--restore", ...AGREED, "--json"])).restores;
     };
     let lost = "";
     await during(serve, async (client) => {
@@ -150,7 +150,7 @@ describe("under serve", () => {
     for (const name of readdirSync(folder)) if (name.includes(".db-")) rmSync(join(folder, name));
     rmSync(data, { recursive: true });
 
-    expect(JSON.parse(await run([...serve, "--restore", ...AGREED, "--json"])).restores).toMatchObject([
+    expect(JSON.parse(await expectToRun([...serve, "--restore", ...AGREED, "--json"])).restores).toMatchObject([
       { service: "coordinator" },
       { service: "orders", missing: [] },
       { service: "stock", missing: [{ transaction: lost }], prepared: [{ decision: "commit" }] },
@@ -173,11 +173,11 @@ describe("under serve", () => {
     const [, skip = ""] = /run: nemcon (messages .*--skip)/.exec((await nemcon(reset)).stderr) ?? [];
     await during(serve, async (client) => {
       await commit(client);
-      await run([...skip.split(" "), "--coordinator", address]);
+      await expectToRun([...skip.split(" "), "--coordinator", address]);
       await commit(client);
     });
     rmSync(fileOf("stock"));
-    await run(reset);
+    await expectToRun(reset);
     expect(readdirSync(folder).toSorted()).toEqual(["data", "orders.db"]);
     expect(read("orders", "SELECT name FROM sqlite_schema")).toEqual(["item"]);
 
@@ -205,17 +205,17 @@ describe("under serve", () => {
       await backUp("orders");
     });
     putBack("orders");
-    const preview = await run(["operator", "restore", fileOf("orders"), "--at", "", "--dry-run"]);
+    const preview = await expectToRun(["operator", "restore", fileOf("orders"), "--at", "", "--dry-run"]);
     expect(preview).toMatch(/1 message of t waited for the consumer old.*It gets them again/);
     expect((await nemcon([...serve, "--restore", "--reason", "a test"])).stderr).toMatch(
       /restores orders .*are parked/,
     );
-    await run([...serve, "--restore", ...AGREED]);
+    await expectToRun([...serve, "--restore", ...AGREED]);
     await during(serve, async (client) => {
       await commit(client, send(3));
       expect(await take(client, "old")).toBe(3);
       const topicOf = async () =>
-        JSON.parse(await run(["messages", "--at", "orders", "--coordinator", serve.at(-1)!, "--json"]));
+        JSON.parse(await expectToRun(["messages", "--at", "orders", "--coordinator", serve.at(-1)!, "--json"]));
       await eventually("the first message is deleted", async () => (await topicOf()).topics[0].messages < 3);
       expect(await take(client, "new")).toBe(2);
     });
@@ -229,7 +229,8 @@ test("embed prints the command that restores its files", async () => {
   const start = () => embed({ directory: data, participants, log: silentLog() });
   const commitOnce = async (): Promise<void> => {
     const client = await start();
-    await commit(client as Client).finally(() => client.close());
+    await commit(client);
+    await client.close();
   };
   await commitOnce();
   await backUp("stock");
@@ -239,7 +240,7 @@ test("embed prints the command that restores its files", async () => {
     () => new Error("it has started"),
     (error: Error) => error,
   );
-  await run([...adviceIn(message), ...AGREED]);
+  await expectToRun([...adviceIn(message), ...AGREED]);
   await commitOnce();
 });
 
@@ -259,7 +260,7 @@ test("a sidecar, a participant and a coordinator each print a command that works
     await stop(running[name]!);
     if (name === "coordinator") rmSync(data, { recursive: true });
     else putBack(name);
-    await run([...adviceIn((await start(words).finished).stderr), ...AGREED]);
+    await expectToRun([...adviceIn((await start(words).finished).stderr), ...AGREED]);
     running[name] = start(words);
     await withClient(commit);
   }
@@ -274,7 +275,7 @@ test("the only machine of a cluster file is not told to ask itself", async () =>
   await backUp("stock");
   await during(serve);
   putBack("stock");
-  await run([...adviceIn((await start(serve).finished).stderr), ...AGREED]);
+  await expectToRun([...adviceIn((await start(serve).finished).stderr), ...AGREED]);
   await during(serve);
 });
 
