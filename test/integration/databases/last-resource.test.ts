@@ -83,14 +83,12 @@ describe.skipIf(isMissing("postgres"))("with max_prepared_transactions = 0", () 
       await invite();
       return problems();
     };
-    await expect
-      .poll(isShown)
-      .toMatchObject([
-        {
-          title: expect.stringMatching(/^Nothing commits at last.*CANNOT_PREPARE/),
-          why: expect.stringContaining("ALTER SYSTEM"),
-        },
-      ]);
+    await expect.poll(isShown).toMatchObject([
+      {
+        title: expect.stringMatching(/^Nothing commits at last.*CANNOT_PREPARE/),
+        why: expect.stringContaining("ALTER SYSTEM"),
+      },
+    ]);
     await cluster.rows("last", "UPDATE account SET balance = 1");
     await expect.poll(problems).toEqual([]);
   });

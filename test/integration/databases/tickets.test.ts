@@ -507,7 +507,7 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       await bank.sql("CREATE RULE keep AS ON DELETE TO nemcon.marks DO INSTEAD NOTHING");
       const { transaction: closed } = await commit();
       const outcomes = cluster.running.get("a")?.participant.engine.outcomes;
-      await until("its id is closed", () => outcomes?.isClosed("c", closed) === true);
+      await until("its id is closed", () => outcomes?.isClosed("c", closed ?? "") === true);
       await commit();
       const [committed, rolledBack] = [await client.begin(), await client.begin()];
       await committed.on("a").invite(service.adds(10));
