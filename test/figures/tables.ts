@@ -204,7 +204,7 @@ function headlineTable({ production, postgres, tpcc }: Reports): string {
 /** The blocks that need only the run of the same name. */
 export const SINGLE_BLOCKS = {
   tpcc: ({ tpcc }: Reports) => [sectionOf(tpccReporter.outline(tpcc)), figuresOf(tpcc)],
-  outbox: ({ outbox }: Reports) => [sectionOf(eventReporter.outline(outbox)), figuresOf(outbox)],
+  outbox: ({ outbox }: Reports) => [sectionOf(eventReporter.outline(outbox), "An outbox's backlog"), figuresOf(outbox)],
   application: ({ application }: Reports) => [figuresOf(application, /^sqlite-/)],
 };
 
