@@ -25,7 +25,7 @@ export interface MoverPorts {
 
 /** The pause after a batch that has emptied the table. It doubles while no row comes. */
 const SHORTEST_PAUSE_MS = 20;
-const RESTING_PAUSE_MS = 500;
+const RESTING_PAUSE_MS = 700;
 const LONGEST_RETRY_MS = 2_000;
 /** How often the table's definition and totals are read. */
 const SURVEY_MS = 10_000;
