@@ -16,18 +16,19 @@ import { command } from "../runtime/text/index.ts";
 import { countKept } from "./tables/sqlite/waiting.ts";
 
 const BUSY_MS = 10_000;
+const IF_LOST = "If another file is lost or new, first run nemcon serve once with --restore.";
 
 /** @returns what a reset would lose, and how to end that first; null: nothing */
 export function whyNoReset(file: string): string | null {
   const { prepared, meta } = readCopy(file);
   if (prepared.length > 0)
-    return `it holds the prepared transactions ${prepared.map(({ transaction }) => transaction).join(", ")}, which may have committed elsewhere. Start nemcon until nemcon operator in-doubt lists nothing.`;
+    return `it holds the prepared transactions ${prepared.map(({ transaction }) => transaction).join(", ")}, which may have committed elsewhere. Start nemcon until nemcon operator in-doubt lists nothing. ${IF_LOST}`;
   const [kept] = meta === null ? [] : readOnly({ file, own: false }, countKept);
   if (meta === null || kept === undefined) return null;
   const at = meta.succession?.service ?? meta.node;
   const consumer = kept.consumer === "" ? ["nobody", "--new"] : [kept.consumer];
-  const skip = command("messages", kept.topic, "--at", at, "--as", ...consumer, "--skip");
-  return `messages of ${kept.topic} wait, are delayed or are parked. Start nemcon, and let their consumers finish. To give them up instead, drop the parked ones (docs/use/messaging.md#managing-topics), and run: ${skip}`;
+  const skip = command("messages", kept.topic, "--at", at, "--as", ...consumer, "--skip", "--coordinator", "ADDRESS");
+  return `messages of ${kept.topic} wait, are delayed or are parked. Start nemcon, and let their consumers finish. ${IF_LOST} To give the messages up instead, drop the parked ones (docs/use/messaging.md#managing-topics), and run: ${skip}`;
 }
 
 /**

@@ -17,7 +17,14 @@ import {
 } from "../../recovery/index.ts";
 import type { ParticipantConfig, ServedDatabases } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
-import { isEmpty, journalFile, lockJournal, readStopped, type StoppedJournal } from "../../runtime/journal/index.ts";
+import {
+  isEmpty,
+  journalFile,
+  lockJournal,
+  readCopy,
+  readStopped,
+  type StoppedJournal,
+} from "../../runtime/journal/index.ts";
 import { openLog } from "../../runtime/logs/index.ts";
 import type { RunningPort } from "../../runtime/node/index.ts";
 import { databaseKindOf } from "../../runtime/values/index.ts";
@@ -107,6 +114,14 @@ export async function restoreLocally(plan: LocalPlan, options: StoreRestoreOptio
   } finally {
     await Promise.all(running.map((each) => each.close()));
   }
+}
+
+/** The transactions of a lost coordinator that a participant still holds prepared, and that no journal has committed. */
+export function leftInDoubt({ coordinator, participants }: LocalPlan, restores: readonly RestoredReport[]): string[] {
+  if (!restores.some(({ service }) => service === coordinator.service)) return [];
+  const hasCommitted = (id: string): boolean => [coordinator, ...participants].some(({ commits }) => commits.has(id));
+  const prepared = participants.flatMap(({ file }) => (isEmpty(file) ? [] : readCopy(file).prepared));
+  return [...new Set(prepared.map(({ transaction }) => transaction))].filter((id) => !hasCommitted(id));
 }
 
 /** @throws NemconError USAGE */

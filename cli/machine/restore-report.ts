@@ -9,6 +9,11 @@ import type { LogLine, StoreRestoreReport } from "./store-restore.ts";
 /** The fields that a sentence has already, or that say nothing about the error. */
 const USUAL_FIELDS = ["level", "time", "pid", "component", "node", "msg", "alarm", "transaction"];
 
+const LOST_WITH_THEM =
+  "A restored file has also lost the idempotency keys of the transactions that it lacks, so a retry of one would repeat its work in the other files. If one was a consumer's batch, its messages may count as handled although their rows are lost.";
+const IN_DOUBT =
+  "They keep their locks. End each one that stays in doubt after the start, once at each participant that holds it: nemcon operator resolve ID --at NAME@ADDRESS --decision abort";
+
 export function reportText({ restores, settled, unsettled, undecided, retired = [] }: StoreRestoreReport): string {
   const forced = (decision: string): string[] =>
     undecided.flatMap((each) => (each.decision === decision ? each.transaction : []));
@@ -34,13 +39,21 @@ export function reportText({ restores, settled, unsettled, undecided, retired = 
 }
 
 /** A restored coordinator learns what it lacks from the participants, so only their lists mean lost rows. */
-export function localReportText(restores: readonly RestoredReport[], coordinator: string): string {
+export function localReportText(
+  restores: readonly RestoredReport[],
+  inDoubt: readonly string[],
+  coordinator: string,
+): string {
   const textOf = (report: RestoredReport): string =>
     report.service === coordinator
       ? `Restored ${coordinator}, which has learnt ${counted(report.missing.length, "commit")} from the participants' journals.`
       : restoredText(report);
   return [
     ...restores.map(textOf),
+    ...(restores.some(({ service }) => service !== coordinator) ? [LOST_WITH_THEM] : []),
+    ...(inDoubt.length > 0
+      ? [`These transactions are prepared, and no file has committed them: ${inDoubt.join(", ")}. ${IN_DOUBT}`]
+      : []),
     "Start nemcon serve as usual. Then list the transactions that still need you with: nemcon operator in-doubt --at ADDRESS",
   ].join("\n\n");
 }

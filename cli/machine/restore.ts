@@ -4,7 +4,7 @@ import type { ServedDatabases } from "../../runtime/config/index.ts";
 import { exit, NemconError } from "../../runtime/errors/index.ts";
 import { agreed } from "../operator/agree.ts";
 import type { Shell } from "../shell.ts";
-import { planLocalRestore, restoreLocally, type LocalPlan } from "./local-restore.ts";
+import { leftInDoubt, planLocalRestore, restoreLocally, type LocalPlan } from "./local-restore.ts";
 import { localReportText, logLineText, reportText } from "./restore-report.ts";
 import { StoreRestore, type LogLine } from "./store-restore.ts";
 
@@ -45,8 +45,9 @@ export async function restoreJournals(shell: Shell, served: ServedDatabases, opt
   if (local !== null) {
     const restores = await output.progress("restoring the journals", restoreLocally(local, asked));
     const { retired } = local;
-    if (output.json) output.document({ restores, ...(retired.length > 0 && { retired }), errors });
-    else output.answer(localReportText(restores, served.coordinator.node));
+    const inDoubt = leftInDoubt(local, restores);
+    if (output.json) output.document({ restores, inDoubt, ...(retired.length > 0 && { retired }), errors });
+    else output.answer(localReportText(restores, inDoubt, served.coordinator.node));
     shell.exitCode = exit.done;
     return;
   }

@@ -34,6 +34,6 @@ function textOf({ service, role, database, copy, bytes, takenAt, external }: Bac
           "This is only its journal. Back up its database or application now, with nemcon's tables: a database that is older than this copy is refused.",
         ]
       : []),
-    `If its files are lost, put the copy at ${database}, without the old -wal and -shm files, and see: nemcon operator restore --help`,
+    `If its files are lost, put the copy at ${database}, without the old -wal and -shm files, and run nemcon serve once with --restore. For a single server, see: nemcon operator restore --help`,
   ].join("\n");
 }

@@ -79,7 +79,8 @@ export async function reset(
       ...(files.length > 0 && { files }),
       ...(deleted.length > 0 && { coordinators: deleted }),
     });
-  else if (files.length > 0 === coordinators.length > 0)
+  // A directory without a coordinator's journal was reset before.
+  else if (files.length > 0 ? targets.length > files.length : coordinators.length === 0)
     output.answer(`Reset ${names}. Start nemcon again with the same command.`);
   else output.answer(`Reset ${names}. ${ONLY_TOGETHER}`);
   shell.exitCode = exit.done;

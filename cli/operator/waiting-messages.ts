@@ -29,7 +29,7 @@ function topicLines({ service, waiting = [] }: Waiting, isDone: boolean): string
   return waiting.map(({ topic, consumer, count, isParked }) => {
     const messages = `${counted(count, "message", "messages")} of ${topic}`;
     if (consumer === "")
-      return `${messages} had a delay, or no consumer yet, and will be delivered. A consumer that has handled one since the backup handles it again.`;
+      return `${messages} had a delay, or no consumer yet, and will be delivered. A consumer that has handled one since the backup handles it again. To give all of them up for a new consumer, run this before you start that consumer: ${command("messages", topic, "--at", service, "--as", "CONSUMER", "--new", "--skip", "--coordinator", "ADDRESS")}`;
     const waited = `${messages} waited for the consumer ${consumer}, which may have handled them since the backup.`;
     if (!isParked) return `${waited} It gets them again${isDone ? "" : ", unless you give --waiting-messages park"}.`;
     if (!isDone) return `${waited} They will be parked. A consumer that is newer than the backup gets them again.`;

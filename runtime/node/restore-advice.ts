@@ -37,7 +37,9 @@ const COPIES: readonly Reason[] = [
 export function withRestoreAdvice(error: NemconError, refused: RefusedNode): NemconError {
   const advice = adviceFor(error.reason, refused);
   if (advice === null) return error;
-  return new NemconError(error.reason, `${error.message} ${advice}`, { cause: error, details: error.details });
+  // A message may end with a command, which must stay apart from the next sentence.
+  const gap = error.message.endsWith(".") ? " " : "\n";
+  return new NemconError(error.reason, error.message + gap + advice, { cause: error, details: error.details });
 }
 
 function adviceFor(reason: Reason, refused: RefusedNode): string | null {
@@ -61,7 +63,7 @@ function adviceOnCopy(refused: RefusedNode): string {
   const restore = restoreCommand(refused);
   if (refused.role === "coordinator")
     return `If the newest files are lost, put the newest copy in their place, or leave the new files if there is no copy. Restore them under a new identity, which gets the list of what was committed from the participants: ${restore}`;
-  return `If the newest files are lost, put the newest copy in their place and restore it under a new identity: ${restore}`;
+  return `If you have created a development database again, see nemcon operator reset --help. If the newest files are lost, put the newest copy in their place and restore it under a new identity: ${restore}`;
 }
 
 function restoreCommand(refused: RefusedNode): string {

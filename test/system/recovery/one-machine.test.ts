@@ -159,8 +159,40 @@ describe("under serve", () => {
     expect(NAMES.map((name) => read(name))).toEqual([[4], [3]]);
   });
 
+  test("without its folder, a branch that no file has committed is listed, and ends as advised", async () => {
+    const { serve, data, address, start, withClient, during, commit, fileOf, read } = await machine();
+    const running = start(serve);
+    let id = "";
+    await withClient(async (client) => {
+      await commit(client);
+      const transaction = await client.begin();
+      ({ id } = transaction);
+      for (const name of NAMES) await transaction.on(name).sql("INSERT INTO item DEFAULT VALUES");
+      const writer = new Database(fileOf("orders"), { timeout: 600_000 }).exec("BEGIN IMMEDIATE");
+      transaction.commit().catch(() => undefined);
+      await eventually("stock has voted", async () => describeJournal(fileOf("stock")).openTransactions.length > 0);
+      running.child.kill("SIGKILL");
+      await running.finished;
+      writer.close();
+    });
+    rmSync(data, { recursive: true });
+
+    const report = await expectToRun([...serve, "--restore", ...AGREED]);
+    expect(report).toContain(`no file has committed them: ${id}.`);
+    const [, resolve = ""] = /nemcon (operator resolve .*)/.exec(report) ?? [];
+    await during(serve, async (client) => {
+      await eventually("stock answers", () => client.query("stock", "SELECT 1").then(Boolean, () => false));
+      await expectToRun([
+        ...resolve.replace("ID", id).replace("NAME@ADDRESS", `stock@${address}`).split(" "),
+        ...AGREED,
+      ]);
+      await commit(client);
+    });
+    expect(NAMES.map((name) => read(name))).toEqual([[2], [2]]);
+  });
+
   test("a reset waits for the messages, and leaves files that are served as new, like one from a dump", async () => {
-    const { serve, data, address, during, commit, fileOf, folder, read } = await machine();
+    const { serve, data, address, start, create, during, commit, fileOf, folder, read } = await machine();
     const reset = ["operator", "reset", data, ...NAMES.map(fileOf), "--yes"];
     await during(serve, async (client) => {
       await client.submit({
@@ -170,14 +202,21 @@ describe("under serve", () => {
       expect((await nemcon(reset)).stderr).toContain("JOURNAL_LOCKED");
     });
     const dump = read("stock", "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL ORDER BY rowid").join(";");
-    const [, skip = ""] = /run: nemcon (messages .*--skip)/.exec((await nemcon(reset)).stderr) ?? [];
+    for (const ending of ["", "-wal", "-shm"]) rmSync(fileOf("stock") + ending, { force: true });
+    create("stock");
+    expect((await start(serve).finished).stderr).toContain("nemcon operator reset");
+    const refusal = (await nemcon(reset)).stderr;
+    expect(refusal).toContain("first run nemcon serve once with --restore");
+    await expectToRun([...serve, "--restore", ...AGREED]);
+    const [, skip = ""] = /run: nemcon (messages .*ADDRESS)/.exec(refusal) ?? [];
     await during(serve, async (client) => {
       await commit(client);
-      await expectToRun([...skip.split(" "), "--coordinator", address]);
+      await expectToRun(skip.replace("ADDRESS", address).split(" "));
       await commit(client);
     });
     rmSync(fileOf("stock"));
-    await expectToRun(reset);
+    expect(await expectToRun(["operator", "reset", data, "--yes"])).toContain("reset the rest of them too");
+    expect(await expectToRun(reset)).toContain("Start nemcon again");
     expect(readdirSync(folder).toSorted()).toEqual(["data", "orders.db"]);
     expect(read("orders", "SELECT name FROM sqlite_schema")).toEqual(["item"]);
 
