@@ -3,7 +3,7 @@
  */
 
 import { globSync, readFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export interface Profile {
@@ -34,29 +34,28 @@ interface CpuProfile {
 }
 
 const SAMPLE_US = 500;
-const EXTENSION = ".cpuprofile";
+/** Node names a profile CPU.DATE.TIME.PID.THREAD.NUMBER.cpuprofile. */
+const MAIN_THREADS = "CPU.*.*.*.0.*.cpuprofile";
 const IDLE = "(idle)";
 const FUNCTIONS_SHOWN = 8;
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
 /** @returns options for Node's command line, so that the process writes its profile when it ends */
 export function profiling(directory: string, process: string): string[] {
-  return [
-    "--cpu-prof",
-    `--cpu-prof-dir=${directory}`,
-    `--cpu-prof-name=${process}${EXTENSION}`,
-    `--cpu-prof-interval=${SAMPLE_US}`,
-  ];
+  // Its threads and child processes inherit these options. Under one name, their profiles would overwrite its own.
+  return ["--cpu-prof", `--cpu-prof-dir=${join(directory, process)}`, `--cpu-prof-interval=${SAMPLE_US}`];
 }
 
-/** Reads the profiles in a directory: the client's, the coordinator's, and then the others by name. */
+/** Reads the busiest profile of each process and its children: the client's, the coordinator's, and then the others by name. */
 export function readProfiles(directory: string): Profile[] {
   const rank = (process: string): number => ["coordinator", "load"].indexOf(process);
-  return globSync(`*${EXTENSION}`, { cwd: directory })
-    .map((file) =>
-      summedUp(basename(file, EXTENSION), JSON.parse(readFileSync(join(directory, file), "utf8")) as CpuProfile),
-    )
-    .toSorted((a, b) => rank(b.process) - rank(a.process) || a.process.localeCompare(b.process));
+  const all = globSync(`*/${MAIN_THREADS}`, { cwd: directory }).map((file) =>
+    summedUp(dirname(file), JSON.parse(readFileSync(join(directory, file), "utf8")) as CpuProfile),
+  );
+  const busiestLast = all.toSorted((a, b) => a.busySeconds - b.busySeconds);
+  return [...new Map(busiestLast.map((each) => [each.process, each])).values()].toSorted(
+    (a, b) => rank(b.process) - rank(a.process) || a.process.localeCompare(b.process),
+  );
 }
 
 export function summedUp(process: string, { nodes, samples, timeDeltas }: CpuProfile): Profile {
