@@ -48,6 +48,8 @@ const passing: Readonly<Record<string, ReadonlySet<string>>> = {
     "outgoing",
     "confirmation",
     "startSequence",
+    // What the journal said when this process started. The next process asks about its own start.
+    "mayHaveCommittedBeforeStart",
   ]),
   cluster: new Set(["ports"]),
   requests: new Set(["ports", "executes", "applies", "later"]),
