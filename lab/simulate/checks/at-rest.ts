@@ -90,6 +90,8 @@ const kept: ReadonlySet<string> = new Set([
   "runner.convoys.counts",
   "engine.counts",
   "engine.waits.durations",
+  // For the console: at most one entry for each participant, until its next commit.
+  "runner.streaks",
   // How large convoys over the same databases may be. Their number is bounded.
   ...[".size", "[].participants", "[].size", "[].skipped", "[].lastSkipped"].map(
     (name) => `runner.convoys.routes${name}`,
