@@ -200,6 +200,10 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["runtime/journal/read-ahead.ts", "runtime/engine/live-entries.ts"],
     tests: ["test/runtime/shared-journal/read-ahead.test.ts", "test/runtime/engine/live-entries.test.ts"],
   },
+  "after-loss": {
+    sources: ["recovery/stale.ts", `${resources}/sql-common/manual-commits.ts`],
+    tests: ["test/recovery/stale.test.ts", ...pure("manual-commits", "sql-common")],
+  },
   reach: {
     sources: ["participant/reach.ts", "participant/database-probes.ts"],
     tests: onServer("reach"),
