@@ -47,7 +47,11 @@ await assert.rejects(
   refusal("transaction()"),
 );
 await assert.rejects(shop.selectFrom("sale").selectAll().stream().next(), refusal("stream()"));
-await assert.rejects(shop.introspection.getTables(), { reason: "OPERATION_FAILED" });
+const sale = (await shop.introspection.getTables()).find(({ name }) => name === "sale");
+assert.deepEqual(
+  sale?.columns.map(({ name }) => name),
+  ["id", "item", "photo"],
+);
 
 const row = { sale: 2, isSent: true, label: bytes };
 assert.deepEqual(await post.insert(parcel).values(row).returning(), [row]);

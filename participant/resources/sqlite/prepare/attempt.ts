@@ -63,7 +63,7 @@ export interface Others {
   /** The largest rowid that one of them inserts into the table; null where there is none. */
   highestInsert(self: TransactionId, table: string): bigint | null;
   /** How many rowids an automatic one leaves free below it, for the inserts of other programs. */
-  rowidGap(table: Table): bigint;
+  rowidGap(table: Table, largest: bigint): bigint;
 }
 
 /** What a branch brings along. */
@@ -149,7 +149,7 @@ class Attempt {
     this.lastChanges = before.lastChanges;
     this.lastInsertRowid = before.lastInsertRowid;
     work.highestInsert = (table) => before.others.highestInsert(before.transaction, table);
-    work.rowidGap = (table) => before.others.rowidGap(table);
+    work.rowidGap = (table, largest) => before.others.rowidGap(table, largest);
   }
 
   /** @param wanted earlier rows that are put back first */

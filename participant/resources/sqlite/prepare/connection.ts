@@ -38,7 +38,7 @@ export class WorkConnection {
   version: number | null = null;
   /** Gives the largest rowid that other branches than the running one insert into a table. */
   highestInsert: (table: string) => bigint | null = () => null;
-  rowidGap: (table: Table) => bigint = () => 0n;
+  rowidGap: (table: Table, largest: bigint) => bigint = () => 0n;
   /** Those of the analyst, which only compile, and `db`. */
   private readonly connections: Database.Database[] = [];
   private readonly withGuards: Set<Database.Database>;
@@ -72,19 +72,19 @@ export class WorkConnection {
 
   /** Whether SQLite's own choice of a rowid could meet another branch's, or another program's next one. */
   choosesRowids(table: string): boolean {
-    return this.highestInsert(table) !== null || this.gapIn(table) > 0n;
+    return this.highestInsert(table) !== null || this.gapIn(table, LAST_ROWID) > 0n;
   }
 
-  private gapIn(id: string): bigint {
+  private gapIn(id: string, largest: bigint): bigint {
     const table = this.schema.tables.get(id);
-    return table === undefined ? 0n : this.rowidGap(table);
+    return table === undefined ? 0n : this.rowidGap(table, largest);
   }
 
   /** @returns null: SQLite's own choice will do */
   private rowidAfter(table: string, largest: bigint | null): bigint | null {
     const own = largest ?? 0n;
     const taken = this.highestInsert(table) ?? own;
-    const passed = (taken > own ? taken : own) + this.gapIn(table);
+    const passed = (taken > own ? taken : own) + this.gapIn(table, own);
     return passed > own && passed < LAST_ROWID ? passed + 1n : null;
   }
 

@@ -391,7 +391,8 @@ class PlannedAttempt {
     // A deleted row's rowid may be free again.
     if (changed?.hasDeleted === true) throw beyond;
     pass(changed?.highest ?? null);
-    const passed = (typeof highest === "bigint" ? highest : 0n) + others.rowidGap(table);
+    const last = typeof highest === "bigint" ? highest : 0n;
+    const passed = last + others.rowidGap(table, last);
     // Past the last one SQLite draws at random.
     if (passed >= 2n ** 63n - 1n) throw beyond;
     return passed + 1n;

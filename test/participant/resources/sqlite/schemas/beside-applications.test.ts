@@ -25,8 +25,9 @@ describe.each(["cheapest", "alone"] as const)("by the way %s", (ways) => {
   test("inserts with different text keys do not meet in their rowids, once another program writes the table", () => {
     const bench = open();
     commit(bench, 1, "INSERT INTO keyed VALUES ('a', 0)");
-    expect(bench.rows("SELECT rowid FROM keyed")).toEqual([[1n]]);
-    bench.outside("INSERT INTO keyed VALUES ('b', 0)");
+    bench.outside("INSERT INTO keyed (rowid, id) VALUES (99, 'b')");
+    commit(bench, 4, "INSERT INTO keyed VALUES ('while the table is small', 0)");
+    expect(bench.rows("SELECT rowid FROM keyed ORDER BY 1")).toEqual([[1n], [99n], [100n]]);
 
     bench.work(id(2), 1, sql("INSERT INTO keyed VALUES ('c', 0)"));
     bench.work(id(3), 1, sql("INSERT INTO keyed VALUES ('d', 0), ('e', 0)"));
@@ -36,18 +37,20 @@ describe.each(["cheapest", "alone"] as const)("by the way %s", (ways) => {
     bench.commit(id(2));
     bench.outside("INSERT INTO keyed VALUES ('between their commits', 0)");
     bench.commit(id(3));
-    expect(bench.rows("SELECT count(*) FROM keyed")).toEqual([[8n]]);
+    expect(bench.rows("SELECT count(*) FROM keyed")).toEqual([[9n]]);
   });
 
   test("a rowid that is the table's only key stays SQLite's own", () => {
     const bench = open();
     for (const [at, table] of ["numbered", "keyless"].entries()) {
       commit(bench, 2 * at + 1, `INSERT INTO ${table} (n) VALUES (1)`);
-      bench.outside(`INSERT INTO ${table} (n) VALUES (2)`);
+      bench.outside(`INSERT INTO ${table} (rowid, n) VALUES (200, 2)`);
       commit(bench, 2 * at + 2, `INSERT INTO ${table} (n) VALUES (3)`);
-      expect(bench.rows(`SELECT max(rowid) FROM ${table}`)).toEqual([[3n]]);
+      expect(bench.rows(`SELECT max(rowid) FROM ${table}`)).toEqual([[201n]]);
     }
-    expect(bench.rows("SELECT max(rowid) > 3 FROM log")).toEqual([[1n]]);
+    bench.outside("INSERT INTO log (rowid, id) VALUES (200, 'large')");
+    commit(bench, 5, "INSERT INTO keyless VALUES (4)");
+    expect(bench.rows("SELECT max(rowid) > 201 FROM log")).toEqual([[1n]]);
   });
 
   test("a branch may read the schema as Kysely does, and no other pragma", () => {
