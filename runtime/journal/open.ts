@@ -15,7 +15,16 @@ import { SqliteJournal, type Hooks, type JournalFaults, type Replication } from 
 import { checkNotMoved } from "./moved.ts";
 import { isEmpty, loadJournal, readOnly, replayOf, type Loaded, type ReplayedRow } from "./load.ts";
 import { lockJournal, type FileLock } from "./lock.ts";
-import { createTables, MetaWriter, newMeta, withNextStart, type JournalIdentity, type Meta } from "./meta.ts";
+import {
+  createTables,
+  MetaWriter,
+  newMeta,
+  TABLES,
+  tablesOf,
+  withNextStart,
+  type JournalIdentity,
+  type Meta,
+} from "./meta.ts";
 import { rewriteJournal } from "./migrations/index.ts";
 import { OpenFiles } from "./open-files.ts";
 import { ProcessLocks, refuseSecondBuild } from "./process-locks.ts";
@@ -260,8 +269,8 @@ function create(database: Database.Database, identity: JournalIdentity): Loaded 
   const meta = newMeta(identity, null);
   database
     .transaction(() => {
-      // A dump of the schema may have left tables, in another tool's spelling.
-      dropOwnSchema(database);
+      // Only a dump of the schema leaves the journal's tables here: empty, and in another tool's spelling.
+      if (TABLES.some((table) => tablesOf(database).has(table))) dropOwnSchema(database);
       createTables(database);
       new MetaWriter(database).write(meta);
     })
