@@ -4,11 +4,13 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import Database from "better-sqlite3";
 import { Client as PostgresClient } from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { byTier } from "../../support/counts.ts";
 import { startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { outboxDefinition } from "../../support/outbox.ts";
 import { panelQueries, shippedRules, startPrometheus, type Labels, type Prometheus } from "../../support/prometheus.ts";
 import { Cluster, eventually, main, NEVER_MS, RECOVERY_MS, Server } from "../processes.ts";
 import { ReplicaProcess } from "../replicas/replicas.ts";
@@ -25,15 +27,21 @@ let postgres: DatabaseServer;
 let prometheus: Prometheus;
 /** A participant on PostgreSQL. */
 let orders: Server;
+/** A participant with an outbox. */
+let mailer: Server;
+const mailerFile = (): string => join(cluster.directory, "mailer.db");
 /** Coordinators of no participant, with their journals in PostgreSQL. */
 let replicas: readonly [ReplicaProcess, ReplicaProcess];
-const servers = (): Server[] => [...cluster.servers, orders, ...replicas];
+const servers = (): Server[] => [...cluster.servers, orders, mailer, ...replicas];
 
 beforeAll(async () => {
   cluster = await Cluster.open({ standbys: 1, participantArgs: ["--times-lock-wait-ms", String(NEVER_MS)] });
-  const [own = "", a = "", b = ""] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const [own = "", a = "", b = "", ofMailer = ""] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
   // First, since Prometheus takes five seconds to find its targets.
-  prometheus = await startPrometheus([...cluster.servers.map(({ address }) => address), own, a, b], MINUTE_MS);
+  prometheus = await startPrometheus(
+    [...cluster.servers.map(({ address }) => address), own, a, b, ofMailer],
+    MINUTE_MS,
+  );
   postgres = await startServer("postgres", LIMITS);
   await postgres.create("orders", "CREATE TABLE entry (id int)");
   await postgres.create("journals");
@@ -41,14 +49,17 @@ beforeAll(async () => {
   const flags = ["--database", postgres.urlOf("orders"), "--coordinators", coordinators, "--connections", "2"];
   const directory = (name: string): string => join(cluster.directory, name);
   orders = new Server("orders", own, ["participant", "--node", "orders", "--directory", directory("orders"), ...flags]);
+  new Database(mailerFile()).exec(outboxDefinition("sqlite")).close();
+  const sending = ["--database", mailerFile(), "--outbox", "outbox", "--coordinators", cluster.coordinator.address];
+  mailer = new Server("mailer", ofMailer, ["participant", "--node", "mailer", ...sending]);
   const replica = (name: string, address: string): ReplicaProcess =>
     new ReplicaProcess(name, address, directory(name), ["coordinator", "--journal", postgres.urlOf("journals")]);
   replicas = [replica("replica-a", a), replica("replica-b", b)];
-  await Promise.all([cluster.start(), orders.start(), ...replicas.map((each) => each.start())]);
+  await Promise.all([cluster.start(), orders.start(), mailer.start(), ...replicas.map((each) => each.start())]);
 });
 
 afterAll(async () => {
-  await Promise.all([prometheus.close(), orders.kill(), ...replicas.map((each) => each.kill())]);
+  await Promise.all([prometheus.close(), orders.kill(), mailer.kill(), ...replicas.map((each) => each.kill())]);
   await Promise.all([cluster.close(), postgres.close()]);
 });
 
@@ -154,6 +165,12 @@ test("every metric and label of the rules, the dashboard and the manual is one t
     "place",
     "town",
   ]);
+});
+
+test("a row that is parked in an outbox", async () => {
+  const database = new Database(mailerFile(), { timeout: 300_000 });
+  database.exec("PRAGMA ignore_check_constraints = ON; INSERT INTO outbox (topic, body) VALUES ('t', '{')").close();
+  expect(await fires("NemconOutboxStuck")).toContain(mailer.address);
 });
 
 test.concurrent("a dead coordinator with a branch in doubt, which then gets a heuristic outcome", async () => {
