@@ -46,7 +46,7 @@ test.each([
   [[ORDERS, "--trace", "all.trace"], "put {node}"],
   [[ORDERS, "--listen", "0.0.0.0:7410", "--tls", "missing"], "--address"],
   [[ORDERS, "--yes"], "--yes needs --restore"],
-  [[ORDERS, "--restore"], "--restore needs --journal"],
+  [[ORDERS, "--restore"], "nothing to restore"],
   [[ORDERS, "--restore", "--journal", DATABASE, "--reason", "drill", "--json"], "Confirm it with --yes"],
   [["--config", "cluster.yaml"], "need each other"],
   [["--config", "cluster.yaml", "--machine", "m1", "--journal", DATABASE], "--journal can't be used with --config"],
