@@ -145,6 +145,7 @@ export const notSimulated = [
       "participant/resources/sql-common/enlisted-branch.ts",
       "participant/resources/sql-common/known-answers.ts",
       "participant/resources/sql-common/locks.ts",
+      "participant/resources/sql-common/manual-commits.ts",
       "participant/resources/sql-common/notification-sender.ts",
       "participant/resources/sql-common/own-rows.ts",
       "participant/resources/sql-common/ownership.ts",
