@@ -4,7 +4,7 @@ import { ManualCommits } from "../../../../participant/resources/sql-common/manu
 
 function watched() {
   const reported: string[] = [];
-  return { reported, commits: new ManualCommits((transaction) => void reported.push(transaction)) };
+  return { reported, commits: new ManualCommits((transaction: string) => void reported.push(transaction)) };
 }
 
 test("only a mark that neither the journal nor this process explains is reported, and only once", () => {
