@@ -107,10 +107,11 @@ export class Ownership {
         throw error;
       });
       const [session, generation = Number.NaN] = results.map(({ rows }) => Number(rows[0]?.[0]));
+      // A pooler that gives out its sessions in turn may answer a second question from the right one.
+      if (session !== undefined) this.checkSession(holder, session);
       const read = results.at(-1);
       const isWritable = results[2]?.rows.length === 0;
-      if (read !== undefined && isWritable && session === holder.id && this.continuity.agreesWith(generation))
-        return read;
+      if (read !== undefined && isWritable && this.continuity.agreesWith(generation)) return read;
     }
     await this.check();
     return this.run(...statements);
@@ -119,11 +120,7 @@ export class Ownership {
   /** Ends sessions whose connection was lost, and compares the generations. @throws Error if they differ */
   async check(): Promise<void> {
     const holder = await this.held();
-    // A pooler can begin to share sessions while its connections stay open.
-    if (Number((await holder.run(this.options.server.sessionId)).rows[0]?.[0]) !== holder.id) {
-      this.closeAll();
-      throw new Error("a connection has got another session, as from a pooler in transaction mode.");
-    }
+    this.checkSession(holder, Number((await holder.run(this.options.server.sessionId)).rows[0]?.[0]));
     await this.leaveOldPrimary(holder.run);
     await this.endLostSessions(holder.run);
     await this.continuity.compare(holder.run).catch((error: unknown) => {
@@ -144,6 +141,13 @@ export class Ownership {
   close(): void {
     this.isClosed = true;
     this.closeAll();
+  }
+
+  /** A pooler can begin to share sessions while its connections stay open. @throws Error */
+  private checkSession(holder: ServerConnection, session: number): void {
+    if (session === holder.id) return;
+    this.closeAll();
+    throw new Error("a connection has got another session, as from a pooler in transaction mode.");
   }
 
   /** @throws Error if the server is read-only and the address leads to a writable one, which the next claim reaches */

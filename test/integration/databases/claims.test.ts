@@ -87,6 +87,15 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     expect(branch.isOpen).toBe(false);
   });
 
+  test("one answer from another session ends all connections, though the next comes from the right one", async () => {
+    const { ownership, server } = participant();
+    const branch = await ownership.connect("branches");
+    await ownership.run(statement("SET @turn = 0"));
+    Object.assign(server, { sessionId: statement("SELECT CONNECTION_ID() + (@turn := 1 - @turn)") });
+    await expect(ownership.readChecked(statement("SELECT 1"))).rejects.toThrow("pooler");
+    expect(branch.isOpen).toBe(false);
+  });
+
   test("branches keep their connections when the generation merely can't be read", async () => {
     const { ownership, server } = participant();
     const branch = await ownership.connect("branches");
