@@ -242,6 +242,7 @@ describe("under serve", () => {
       await take(client, "old");
       await commit(client, send(2));
       await backUp("orders");
+      await commit(client);
     });
     putBack("orders");
     const preview = await expectToRun(["operator", "restore", fileOf("orders"), "--at", "", "--dry-run"]);
