@@ -183,7 +183,7 @@ const table = {
     retryable: false,
   },
   TOO_MANY_OPERATIONS: {
-    meaning: "A branch has more operations than `limits.operations` allows.",
+    meaning: "A branch has more operations than `limits.operations` allows, or a transaction has too many tickets.",
     remedy: "Split the transaction, or combine statements.",
     code: code.invalidArgument,
     exit: exit.failed,
