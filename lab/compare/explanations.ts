@@ -44,7 +44,9 @@ const withoutCoordinator: Rules = {
     blocked: "Only the coordinator may decide, so a participant that has voted yes waits until it is back.",
   },
   sharedJournal: recovers("Another coordinator can take over the journal, and finish its transactions"),
-  threePhase: recovers("After a timeout the participants can elect one of them, which decides"),
+  threePhase: recovers(
+    "After a timeout the participants can decide: alone before their vote, and by an election after it",
+  ),
   paxos: recovers("The acceptors keep the votes, so another coordinator can read them and decide"),
 };
 
@@ -68,13 +70,13 @@ const rules: Readonly<Record<ComparedFaultName, Rules>> = {
   },
   partition: {
     twoPhase:
-      "Only the coordinator may decide. It can abort by itself, but only the participant on its side of the cut hears that.",
+      "Only the coordinator may decide, and it aborts if a vote is missing. Only the participant on its side of the cut hears the decision.",
     sharedJournal:
       "Another coordinator can take over the journal after a timeout, but can't reach the participant that is cut off.",
     threePhase:
       "A coordinator that lacks votes can abort by itself. Otherwise only a majority of a transaction's servers can decide, and the rest wait.",
     paxos:
-      "Only the side with the acceptors can decide, after a timeout. The coordinator that is cut off can't even abort once it has asked for votes.",
+      "Only the side with the acceptors can decide, after a timeout. The coordinator that is cut off can't even abort once it has asked for votes, since the acceptors may have them all.",
   },
   "one-way-partition": withoutCoordinator,
   pause: withoutCoordinator,

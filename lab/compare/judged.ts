@@ -42,8 +42,7 @@ export function judged(
   );
   const byProtocol = Map.groupBy(runs, ({ protocol }) => protocol);
   const calm = new Map(Array.from(byProtocol, ([protocol, own]) => [protocol, calmCommits(own)]));
-  const typicalOf = (ids: readonly string[] = []): string | undefined => ids[Math.floor(ids.length / 2)];
-  const shown = longestOfKind(runs.flatMap((run) => shownOf(run, typicalOf(calm.get(run.protocol)), journal)));
+  const shown = longestOfKind(runs.flatMap((run) => shownOf(run, journal)));
   const events = eventsAbout(trace, new Set([...calm.values(), shown.map(({ transaction }) => transaction)].flat()));
   const counts = countedCommits(events, sampled.length > 0);
   const drawn = eventsAbout(events, new Set(shown.map(({ transaction }) => transaction)));

@@ -36,5 +36,5 @@ dt{margin:0}dd{margin:0;overflow-wrap:anywhere}
 .matrix td{display:grid;grid-template-columns:1fr auto;align-items:baseline;gap:0 8px;border-width:0 0 2px;border-radius:0;padding:5px 8px}
 .matrix td::before{content:var(--name);font-size:.875rem}.matrix td:has(p){width:auto}.matrix td:empty{display:none}
 .matrix strong{font-size:1rem;text-align:right}.matrix span,.matrix em{grid-column:1/-1;text-align:right}
-.figures{font-size:.75rem}.figures th,.figures td{padding-left:5px}.figures thead th{font-weight:400}}
+.figures{font-size:.75rem}.figures th,.figures td{padding-left:9px}.figures thead th{font-weight:400}}
 `;

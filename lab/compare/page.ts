@@ -48,7 +48,7 @@ export interface Report {
 }
 
 const PRIMER =
-  "A coordinator asks each database's participant to vote, and the transaction commits if all vote yes. After its yes a participant can't decide alone: it keeps the rows locked until it learns the decision, and other work on them waits. The protocols differ in who can decide.";
+  "A coordinator asks each database's participant to vote, and the transaction commits if all vote yes. After its yes a participant can't decide alone: it keeps the rows locked until it learns the decision, and other work on them waits. The protocols differ in who can decide. The cluster has two coordinators, so while one is lost, transactions on unlocked rows commit through the other.";
 
 const USUAL =
   "Every protocol runs the same transactions under the same faults. A transaction must change all of its databases or none.";
@@ -136,7 +136,7 @@ function byFault(
 }
 
 const LEGEND =
-  "The large figure is the longest time for which a transaction kept rows locked at any participant. Where a fault strikes a participant, as when it is cut off or killed, both sides are also given. Latency is the time until any answer, also an abort or the client's timeout. Of repeated runs each figure is the median, with the range beside it. Unless a cell says otherwise, all databases agree, and nearly all transactions committed.";
+  "The large figure is the longest time for which a transaction kept rows locked at any participant. Where a fault strikes a participant, as when it is cut off or killed, both sides are also given. Latency is the time until any answer, also an abort or the client's timeout. If runs were repeated, each figure is their median, with the range beside it. Unless a cell says otherwise, all databases agree, and nearly all transactions committed.";
 
 /** The three protocols get a summary of their own, if all of them ran and others did too. */
 function summariesOf(report: Report): Section[] {
@@ -230,7 +230,7 @@ const costNames: Readonly<Record<CostMeasure, string>> = {
 };
 
 const COSTS =
-  "These are medians over the commits that no fault touched, counted as in Gray and Lamport's “Consensus on Transaction Commit”: without work, clients' requests, acknowledgements, and writes after the decision. N is the number of branches that vote, and F the number of acceptors that may fail. The paper leaves out three-phase commit, whose formulas follow the same rules.";
+  "These are medians over the commits that no fault touched, counted as in Gray and Lamport's “Consensus on Transaction Commit”: without work, clients' requests, acknowledgements, and writes after the decision. A forced write waits for the disk, and message delays count the messages that must follow one another. N is the number of participants that vote, and F the number of acceptors that may fail. The paper leaves out three-phase commit, whose formulas follow the same rules.";
 
 function costsSections(runs: readonly ReportRun[]): Section[] {
   const rows = titlesOf(runs).flatMap((title) => {
@@ -267,17 +267,18 @@ function faultSection(fault: ComparedFaultName, runs: readonly ComparedResult[],
   const html = `<p>${escaped(`${capitalized(what)}.`)}${isRepeated ? REPEATED : ""}</p>
 <ul class="conclusions">${inOrder.map((result) => explanationItem(result, report)).join("")}</ul>
 <div class="charts">
-<figure><figcaption>Branches that keep rows locked, at all participants</figcaption>${locksChart(charted, colours)}</figure>
+<figure><figcaption>Transactions that keep rows locked, counted at each participant</figcaption>${locksChart(charted, colours)}</figure>
 <figure><figcaption>Commits a second</figcaption>${commitsChart(charted, colours)}</figure>
 </div>
 ${comparedFaults[fault].at === null ? "" : `<p class="soft">${AIMED}</p>`}
-<div class="scroll"><table class="figures"><thead><tr><th></th><th>committed</th><th>aborted</th><th>unknown</th><th>time in doubt, p50</th><th>latency, p50</th><th>latency, p99</th><th>latency, max</th></tr></thead><tbody>${inOrder.map(figuresRow).join("")}</tbody></table></div>
+<div class="scroll"><table class="figures"><thead><tr><th></th><th>committed</th><th>aborted</th><th>unknown</th><th>from vote to decision, p50</th><th>latency, p50</th><th>latency, p99</th><th>latency, max</th></tr></thead><tbody>${inOrder.map(figuresRow).join("")}</tbody></table></div>
 ${abortList(inOrder)}
 ${inOrder
   .flatMap((each) => each.runs)
   .flatMap((run) => violationList(run, workload))
   .join("")}
 ${own.length === 0 || fault === "none" ? "" : `<p class="soft">${DRAWN}</p>`}
+${own.some(({ protocol }) => protocol.startsWith("paxos")) ? `<p class="soft">${PAXOS_MESSAGES}</p>` : ""}
 ${own.map(({ caption, svg }) => `<details><summary>${escaped(caption)}</summary><div class="scroll">${svg}</div></details>`).join("\n")}`;
   return { id: `fault-${fault}`, title: capitalized(title), html };
 }
@@ -287,11 +288,14 @@ const REPEATED =
 
 /** What the charts show besides a fault that aims at a moment of the commit. */
 const AIMED =
-  "A message or a client's commit is delayed shortly before the fault, so that it strikes at the chosen moment. Locks therefore rise before the shaded time, and the longest lock includes that delay. The cluster has a second coordinator, through which transactions on unlocked rows can still commit.";
+  "A message or a client's commit is delayed shortly before the fault, so that it strikes at the chosen moment. Locks therefore rise before the shaded time, and the longest lock includes that delay.";
 
 /** What the diagrams of a fault leave out. */
 const DRAWN =
-  "For each kind of protocol that held locks for a second or more, a diagram shows the transaction that held them longest in any run, until the last database knew the decision. Repeated messages are drawn once.";
+  "For each kind of protocol, a diagram shows the transaction that held its locks longest in any run, until the last database knew the decision. Time is not to scale, and repeated messages are drawn once.";
+
+const PAXOS_MESSAGES =
+  "Under Paxos Commit, the message 2a asks an acceptor to store a vote, and 2b confirms that. A coordinator takes over by 1a. With 1b an acceptor names the votes that it has, and promises to ignore earlier coordinators.";
 
 function figuresRow(run: ComparedResult): string {
   const { committed, aborted, unknown, latencyP50Ms, latencyP99Ms, latencyMaxMs, typical } = run;

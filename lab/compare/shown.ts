@@ -23,7 +23,7 @@ export function calmCommits(runs: readonly ComparedRun[]): string[] {
   return ids.filter((_, at) => at % Math.ceil(ids.length / MOST_CALM) === 0);
 }
 
-/** A transaction that held its locks for less is not drawn, in milliseconds. */
+/** A fault under which all protocols held their locks for less gets no diagrams, in milliseconds. */
 const WORTH_DRAWING_MS = 1_000;
 
 interface Shown {
@@ -34,7 +34,7 @@ interface Shown {
   readonly heldMs: number | null;
 }
 
-export function shownOf(run: ComparedRun, typical: string | undefined, journal: JournalKind = "local"): Shown[] {
+export function shownOf(run: ComparedRun, journal: JournalKind = "local"): Shown[] {
   const { protocol, fault, violations, locks, round } = run;
   const title = titleOf({ protocol, acceptors: null, journal });
   const broken = violations.find(({ transaction }) => transaction !== null)?.transaction;
@@ -42,26 +42,31 @@ export function shownOf(run: ComparedRun, typical: string | undefined, journal: 
     const caption = `${title}: a transaction that changed one database and not the other`;
     return [{ run, transaction: broken, caption, heldMs: null }];
   }
-  if (fault === "none")
-    return typical === undefined || round > 1
-      ? []
-      : [{ run, transaction: typical, caption: `${title}: a typical transaction`, heldMs: null }];
+  if (fault === "none") {
+    const calm = round > 1 ? [] : calmCommits([run]);
+    const typical = calm[Math.floor(calm.length / 2)];
+    const caption = `${title}: a typical transaction`;
+    return typical === undefined ? [] : [{ run, transaction: typical, caption, heldMs: null }];
+  }
   const held = ({ fromMs, untilMs }: LockTimes): number => (untilMs ?? run.times.endedMs) - fromMs;
   // Work that was never prepared has only the id that PostgreSQL gave it, which no trace knows.
   const [longest] = locks
     .filter(({ transaction }) => !transaction.startsWith("xid "))
     .toSorted((a, b) => held(b) - held(a));
-  if (longest === undefined || held(longest) < WORTH_DRAWING_MS) return [];
+  if (longest === undefined) return [];
   const caption = `${title}: rows locked for ${durationText(held(longest))}`;
   return [{ run, transaction: longest.transaction, caption, heldMs: held(longest) }];
 }
 
-/** Variants of a protocol look alike under a fault, so that one of them is enough. */
+/**
+ * Variants of a protocol look alike under a fault, so that one of them is enough. Where one protocol blocks, the others
+ * are drawn too, to show how they got on.
+ */
 export function longestOfKind(all: readonly Shown[]): Shown[] {
   const isLikeness = (one: Shown, other: Shown): boolean =>
     one.run.fault === other.run.fault && kindOf(one.run.protocol) === kindOf(other.run.protocol);
-  return all.filter(
-    (one) =>
-      one.heldMs === null || !all.some((other) => isLikeness(one, other) && (other.heldMs ?? 0) > (one.heldMs ?? 0)),
-  );
+  const blocking = new Set(all.filter(({ heldMs }) => (heldMs ?? 0) >= WORTH_DRAWING_MS).map(({ run }) => run.fault));
+  const isLongest = (one: Shown): boolean =>
+    !all.some((other) => isLikeness(one, other) && (other.heldMs ?? 0) > (one.heldMs ?? 0));
+  return all.filter((one) => one.heldMs === null || (blocking.has(one.run.fault) && isLongest(one)));
 }

@@ -109,7 +109,7 @@ test("the table of a fault has the times of databases and of clients in their co
     committed: "10",
     aborted: "20",
     unknown: "30",
-    "time in doubt, p50": "100 ms",
+    "from vote to decision, p50": "100 ms",
     "latency, max": "400 ms",
   });
 });

@@ -73,6 +73,7 @@ test("the safe protocols agree under every fault, and two-phase commit waits for
   const page = readFileSync(report, "utf8");
   if (slow.length === 0) expect(page).toContain("No winner is named");
   expectTrueHeadlines(JSON.parse(stdout), join(directory, "quick"));
+  expect(page).not.toMatch(/\b0 nodes;/);
   expect(page).not.toMatch(/<script|<link|src=|url\(|@import/);
   expect(readFileSync(join(directory, "latest", "index.html"), "utf8")).toBe(page);
 });
