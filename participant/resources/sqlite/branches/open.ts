@@ -79,10 +79,13 @@ export class OpenBranches implements Others {
     if (holders.some((holder) => this.isWaitingFor(holder, transaction))) this.lockTable.noteReleased();
   }
 
-  /** A branch that has not voted loses its work and its locks. Whatever is asked of it next is refused with this detail. */
+  /**
+   * A branch that has not voted loses its work and its locks. Whatever is asked of it next is refused with this detail.
+   * It has not ended, so a call that waits for the file's lock keeps its place.
+   */
   overtake(transaction: TransactionId, detail: string): void {
     const branch = this.branches.get(transaction) ?? newBranch();
-    this.forget(transaction);
+    this.release(transaction);
     this.turns.noteSpent(transaction);
     // The same object, since one of its calls may be running.
     this.branches.set(transaction, Object.assign(branch, newBranch(), { overtaken: detail }));
@@ -118,6 +121,10 @@ export class OpenBranches implements Others {
 
   forget(transaction: TransactionId): void {
     this.turns.noteEnd(transaction);
+    this.release(transaction);
+  }
+
+  private release(transaction: TransactionId): void {
     if (this.updates.delete(transaction)) {
       this.lockTable.noteReleased();
       return;

@@ -191,7 +191,7 @@ export class WriteTurns {
     this.spent.add(transaction);
   }
 
-  /** The branch holds nothing any more. */
+  /** The branch has ended, and none of its calls waits for an answer. */
   noteEnd(transaction: TransactionId): void {
     if (transaction === this.inDoubt) this.inDoubt = undefined;
     this.lockedOut?.delete(transaction);

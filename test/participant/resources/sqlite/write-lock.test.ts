@@ -4,6 +4,7 @@ import { realpathSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { SeededRandom } from "../../../../lab/index.ts";
 import {
   BUSY_WRITER,
   GAP_MS,
@@ -19,6 +20,7 @@ import { openJournal } from "../../../../runtime/journal/index.ts";
 import { packWork } from "../../../../runtime/values/index.ts";
 import { WriteClaim, WriteLock } from "../../../../runtime/write-turns/index.ts";
 import { coordinatorOptions, temporaryDirectory } from "../../../runtime/journal/journals.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 import { id, sql, voteOf } from "./bench.ts";
 
 const pass = (ms: number) => void vi.advanceTimersByTime(ms);
@@ -98,7 +100,7 @@ function open() {
     return null;
   };
   const claim = new WriteClaim(file, "participant");
-  return { other, journal, resource, ready, claim, write, work, vote, commit, abort, isHeld, saturate };
+  return { file, other, journal, resource, ready, claim, write, work, vote, commit, abort, isHeld, saturate };
 }
 
 describe("the participant keeps the lock", () => {
@@ -295,6 +297,19 @@ describe("while another program has the lock", () => {
     expect([ready, isHeld()]).toEqual([[], false]);
   });
 
+  test("the work of a branch that loses to that program's write is still answered", () => {
+    const { other, resource, work, ready } = open();
+    work(1);
+    work(2);
+    other.exec("BEGIN IMMEDIATE; INSERT INTO sale VALUES (1)");
+    expect(work(1)).toBe("later");
+    other.exec("COMMIT");
+    // Any call that needs no lock makes the participant look at the file.
+    resource.execute([call(2, { act: "prepare", work: null })]);
+    pass(10);
+    expect([ready, work(1)]).toEqual([[id(1)], "CONFLICT"]);
+  });
+
   test("the journal says so at once, and claims the next turn", () => {
     const { other, journal, write, claim } = open();
     other.exec("BEGIN IMMEDIATE; CREATE TABLE more (n)");
@@ -303,4 +318,78 @@ describe("while another program has the lock", () => {
     write();
     expect(claim.isActive).toBe(false);
   });
+});
+
+const seeds = Array.from({ length: byTier({ quick: 3, ci: 10, soak: 200 }) }, (_, at) => firstSeed + at);
+
+test.for(seeds)("every call that is put off is asked for again, whatever happens to its branch (SEED=%i)", (seed) => {
+  const { file, other, resource, ready, commit, abort, write } = open();
+  const random = new SeededRandom(seed);
+  const application = new WriteClaim(file, "application");
+  type Call = ReturnType<typeof call>;
+  const [idle, prepared, putOff] = [new Set<number>(), new Set<number>(), new Map<string, Call>()];
+  let [begun, repeated] = [0, 0];
+  const takeFrom = (numbers: Set<number>) => {
+    if (numbers.size === 0) return null;
+    const number = random.pick([...numbers]);
+    numbers.delete(number);
+    return number;
+  };
+  const change = () =>
+    `${random.pick(["REPLACE INTO sale SELECT", "DELETE FROM sale WHERE id ="])} ${random.between(1, 3)}`;
+  const statement = () =>
+    packWork(sql(random.chance(0.5) ? change() : `SELECT id FROM sale ${random.pick(["", "WHERE id = 1"])}`));
+  const endOtherWrite = () => other.inTransaction && other.exec("COMMIT");
+  const run = (each: Call) => {
+    const said = voteOf(resource.execute([{ ...each, mayWait: false }])[0]!);
+    if (said === "later") putOff.set(each.transaction, each);
+    else if (said === "ok") idle.add(each.began);
+    else if (said !== "yes") abort(each.began);
+    else {
+      endOtherWrite();
+      write(() => resource.confirm([each.transaction]).size === 0 && prepared.add(each.began));
+    }
+  };
+  const repeatReady = () => {
+    for (const transaction of ready.splice(0)) {
+      const each = putOff.get(transaction);
+      if (each === undefined) continue;
+      putOff.delete(transaction);
+      repeated += 1;
+      run(each);
+    }
+  };
+  const writeOutside = () => {
+    try {
+      if (!other.inTransaction) other.exec("BEGIN IMMEDIATE");
+      other.exec(change());
+    } catch (error) {
+      expect(String(error)).toMatch(/locked|nemcon/);
+    }
+  };
+  const steps = [
+    () => run(call((begun += 1), { act: "work", item: 1, work: statement() })),
+    () => run(call(takeFrom(idle) ?? (begun += 1), { act: "work", item: 1, work: statement() })),
+    () => run(call(takeFrom(idle) ?? (begun += 1), { act: "prepare", work: null })),
+    () => run(call((begun += 1), { act: "prepare", work: statement() })),
+    () => {
+      const number = takeFrom(prepared);
+      if (number === null) return;
+      endOtherWrite();
+      commit(number);
+    },
+    writeOutside,
+    writeOutside,
+    endOtherWrite,
+    () => application.extend(random.between(0, 10)),
+    () => pass(random.between(0, 30)),
+    repeatReady,
+  ];
+  for (let step = 0; step < 400; step += 1) random.pick(steps)();
+  endOtherWrite();
+  for (let round = 0; round < 10; round += 1) {
+    pass(REPEAT_MS);
+    repeatReady();
+  }
+  expect([[...putOff.keys()], repeated > 0]).toEqual([[], true]);
 });
