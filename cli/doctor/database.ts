@@ -50,7 +50,11 @@ export async function checkOutbox(config: ParticipantConfig): Promise<readonly C
   const { examineOutbox } = await import("../../participant/outbox/examine.ts");
   // Another check reports a database that gives no answer.
   return examineOutbox(config).then(
-    (why) => [why === null ? ok("outbox", String(config.outbox)) : failed("outbox", why, exit.configuration)],
+    (trouble) => {
+      if (trouble === null) return [ok("outbox", String(config.outbox))];
+      const { kind, detail } = trouble;
+      return [kind === "parked" ? warning("outbox", detail) : failed("outbox", detail, exit.configuration)];
+    },
     () => [],
   );
 }

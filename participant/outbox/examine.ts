@@ -7,15 +7,20 @@ import { sqlServerOf } from "../open-resource.ts";
 import { ServerConnection } from "../resources/sql-common/connections.ts";
 import { openReader } from "../resources/sqlite/query.ts";
 import { outboxTableOf } from "./index.ts";
-import type { OutboxQuery } from "./table.ts";
+import type { OutboxQuery, OutboxTable } from "./table.ts";
 
 const BUSY_MS = 1_000;
 
-/** @returns why the table can't be used; null: it can, or there is no outbox. @throws if the database gives no answer */
-export async function examineOutbox(config: ParticipantConfig): Promise<string | null> {
+export interface OutboxTrouble {
+  /** `parked`: the table works, but some of its rows wait for a person. */
+  readonly kind: "unfit" | "parked";
+  readonly detail: string;
+}
+
+/** @returns null: nothing is wrong, or there is no outbox. @throws if the database gives no answer */
+export async function examineOutbox(config: ParticipantConfig): Promise<OutboxTrouble | null> {
   const { database: url, node: service, isolation, connections, times } = config;
-  const examine = async (query: OutboxQuery): Promise<string | null> =>
-    (await outboxTableOf(config, query)?.whyUnfit()) ?? null;
+  const examine = (query: OutboxQuery): Promise<OutboxTrouble | null> => troubleOf(outboxTableOf(config, query));
   if (databaseKindOf(url) === "sqlite") {
     const reader = openReader(url, BUSY_MS);
     return examine((operation) => Promise.resolve(reader.query(operation))).finally(() => reader.close());
@@ -26,4 +31,15 @@ export async function examineOutbox(config: ParticipantConfig): Promise<string |
   return examine((operation) => connection.run(server.translate(operation, "queries"))).finally(() =>
     connection.close(),
   );
+}
+
+async function troubleOf(table: OutboxTable | null): Promise<OutboxTrouble | null> {
+  if (table === null) return null;
+  const why = await table.whyUnfit();
+  if (why !== null) return { kind: "unfit", detail: why };
+  const { parkedRows } = await table.survey();
+  if (parkedRows === 0) return null;
+  const rows = parkedRows === 1 ? "1 parked row" : `${parkedRows} parked rows`;
+  const detail = `The outbox ${table.name} has ${rows}, and the participant's log says why. ${table.remedy}`;
+  return { kind: "parked", detail };
 }

@@ -153,7 +153,7 @@ export class OutboxMover {
     if (good.length > 0) await commit(table.deleting(good), messages);
     if (bad.length === 0) return;
     await this.park(bad);
-    const remedy = `Delete or correct the parked rows, and send them by: ${table.releasing}`;
+    const { remedy } = table;
     for (const { id, why } of bad.slice(0, LOGGED_BAD_ROWS))
       log.error(`The row ${id} of the outbox ${table.name} is parked under the id -${id}. ${why} ${remedy}`);
     if (bad.length > LOGGED_BAD_ROWS)

@@ -111,6 +111,11 @@ export class OutboxTable {
     return `UPDATE ${this.quoted} SET id = -id WHERE id < 0`;
   }
 
+  /** For people: what to do about parked rows. */
+  get remedy(): string {
+    return `Delete or correct the parked rows, and send them by: ${this.releasing}`;
+  }
+
   private forEach(rows: readonly OutboxRow[], change: string): SqlOperation[] {
     const ids = rows.map(({ id }) => id);
     if (!this.dialect.takesArrays) return ids.map((id) => sql(`${change} WHERE id = ?`, [id], 1));

@@ -169,7 +169,7 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
     expect(await app.take(1)).toEqual(["k {}"]);
   });
 
-  test.skipIf(isAbsent)("a table that is not fit is refused with its reason", async () => {
+  test.skipIf(isAbsent)("a table that is not fit is refused with its reason, and parked rows are counted", async () => {
     const database = `${kind}_unfit`;
     await server.create(database, "SELECT 1");
     const examine = (outbox: string) =>
@@ -183,13 +183,20 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
       );
     for (const [definition, reason] of [...UNFIT[dialect], ["CREATE TABLE t (id int PRIMARY KEY)", "lacks one of"]]) {
       await server.sql(database, "DROP TABLE IF EXISTS t", definition!);
-      expect(await examine("t")).toContain(reason);
+      expect(await examine("t")).toEqual({ kind: "unfit", detail: expect.stringContaining(reason) });
     }
     const name = `${{ sqlite: "main", postgres: "public", mariadb: database }[dialect]}.Order`;
-    const [definition = ""] = /CREATE TABLE.*/.exec((await examine(name)) ?? "") ?? [];
+    const [definition = ""] = /CREATE TABLE.*/.exec((await examine(name))?.detail ?? "") ?? [];
     await server.sql(database, definition);
     expect(await examine(name)).toBeNull();
     expect(definition.replace(/\S+Order\S/, "outbox")).toBe(outboxDefinition(dialect).replaceAll(/\s+/g, " ").trim());
+
+    await server.sql(database, outboxDefinition(dialect), "INSERT INTO outbox (topic, body) VALUES ('t', '1')");
+    await server.sql(database, "UPDATE outbox SET id = -id");
+    const parked = await examine("outbox");
+    expect(parked).toEqual({ kind: "parked", detail: expect.stringContaining("has 1 parked row,") });
+    await server.sql(database, /UPDATE .*/.exec(parked!.detail)![0]);
+    expect(await examine("outbox")).toBeNull();
   });
 
   // These wait for the log, and no database differs in them.
