@@ -81,6 +81,11 @@ export async function carry(client: Client, target: Target, options: CarryOption
   return carried;
 }
 
+/** For people. */
+export function noMessageYet({ participant, topic }: Source): string {
+  return `${participant} has had no message of ${topic} yet. Is that the topic's name?`;
+}
+
 function askedFor(retryAfterMs = 0): string {
   return retryAfterMs === 0 ? "" : `, ${Math.ceil(retryAfterMs / 1_000)} s as it asks`;
 }

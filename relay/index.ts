@@ -23,6 +23,6 @@ export function openTarget(url: string, options: TargetOptions): Target {
   }
 }
 
-export { carry } from "./carry.ts";
+export { carry, noMessageYet } from "./carry.ts";
 export { DefaultConsumer } from "./default-consumer.ts";
 export { withoutTokens, type Access, type Answer, type Source, type Target } from "./target.ts";

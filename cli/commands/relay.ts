@@ -69,9 +69,12 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   const { output, signal } = shell;
   const access = accessOf(options);
   // Loaded here, so that --help and usage errors don't wait for gRPC and NATS.
-  const [{ connect }, { RemoteCoordinator }, { carry, DefaultConsumer, openTarget, withoutTokens }] = await Promise.all(
-    [import("../../client/index.ts"), import("../../client/connection/coordinator.ts"), import("../../relay/index.ts")],
-  );
+  const [{ connect }, { RemoteCoordinator }, { carry, DefaultConsumer, noMessageYet, openTarget, withoutTokens }] =
+    await Promise.all([
+      import("../../client/index.ts"),
+      import("../../client/connection/coordinator.ts"),
+      import("../../relay/index.ts"),
+    ]);
   const source = { participant: at, topic };
   const note = (text: string): void => output.note(withoutTokens(text));
   const addresses = coordinator.split(",").map((address) => address.trim());
@@ -88,7 +91,7 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   try {
     const consumer = as ?? (await usual.open());
     void status().then(
-      (known) => known?.last || note(`${at} has had no message of ${topic} yet. Is that the topic's name?`),
+      (known) => known?.last || note(noMessageYet(source)),
       () => undefined,
     );
     carried = await carry(client, target, { source, consumer, attempts, signal, note });

@@ -6,10 +6,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ConnectedClient } from "../../client/client.ts";
 import { grpcDial } from "../../client/connection/connection.ts";
 import { systemTime } from "../../client/time.ts";
-import { carry, openTarget, withoutTokens, type Source, type Target } from "../../relay/index.ts";
+import { carry, noMessageYet, openTarget, withoutTokens, type Source, type Target } from "../../relay/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Log } from "../../runtime/logs/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
+import type { MessageService } from "../../service/index.ts";
 import type { Subscription } from "./subscription.ts";
 
 export interface SubscriptionsOptions {
@@ -41,11 +42,12 @@ export class Subscriptions {
     this.routes = subscriptions.map(({ url, ...source }) => ({ source, target: openTarget(url, { source, access }) }));
   }
 
-  start(): void {
+  start(messages: MessageService): void {
     const { coordinators, security } = this.options;
     const client = new ConnectedClient(coordinators, {}, { dial: grpcDial(security), time: systemTime });
     const relays = this.routes.map(({ source, target }) => this.relay(client, source, target));
     this.running = Promise.all(relays).finally(() => client.close());
+    for (const { source } of this.routes) void this.noteIfUnused(messages, source);
   }
 
   /** Resolves when no request to the application is under way, and the consumers' positions are stored. */
@@ -73,6 +75,21 @@ export class Subscriptions {
         if (reason === "CONFIG_INVALID") return log.error(`${name}: ${message} Restart the sidecar to resume it.`);
         if (message !== logged && !signal.aborted) log.error(`${name} waits, and no message is lost: ${message}`);
         logged = message;
+        await this.pause(RETRY_MS);
+      }
+  }
+
+  /** Topics are not declared, so a mistyped one looks like one that waits for its first message. */
+  private async noteIfUnused(messages: MessageService, { participant, topic }: Source): Promise<void> {
+    const { signal } = this.stopped;
+    while (!signal.aborted)
+      try {
+        const [known] = await messages.topics({ leftMs: RETRY_MS, signal }, participant, topic);
+        if (!known?.last) this.options.log.info(noMessageYet({ participant, topic }));
+        return;
+      } catch (thrown) {
+        // The relay reports a participant that is away, and it needs no right to list topics.
+        if (!NemconError.from(thrown).retryable) return;
         await this.pause(RETRY_MS);
       }
   }

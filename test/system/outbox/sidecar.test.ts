@@ -48,8 +48,8 @@ test("a subscription outlasts a reload and ends before the application, and a re
   const sql = (text: string) => terminal.run(`sqlite3 -cmd '.timeout 60000' app.db "${text}"`);
   const send = (body: number) => sql(`INSERT INTO outbox (topic, body) VALUES ('t', '${body}')`);
   const heard = (words: string) => terminal.until("echo $(cat heard)", words);
-  const start = `nemcon sidecar --database app.db --outbox outbox --log-level warn --subscribe app/t=http://127.0.0.1:7483/ \\
-    -- node listener.cjs 127.0.0.1:7483 2>>log & sidecar=$!`;
+  const start = `nemcon sidecar --database app.db --outbox outbox --subscribe app/t=http://127.0.0.1:7483/ \\
+    --subscribe app/mistyped=http://127.0.0.1:7483/ -- node listener.cjs 127.0.0.1:7483 2>>log & sidecar=$!`;
   await terminal.save(LISTENER);
   await sql("CREATE TABLE other (id)");
   for (const database of ["--database app.db", "app=app.db"])
@@ -60,6 +60,10 @@ test("a subscription outlasts a reload and ends before the application, and a re
   await send(1);
   await terminal.run(`touch heard; ${start}`);
   await heard("1");
+  await terminal.until(
+    "grep -o 'app has had no message of mistyped yet' log",
+    "app has had no message of mistyped yet",
+  );
   await terminal.run("kill -USR1 $sidecar");
   await heard("1 reload");
   await send(2);
@@ -72,6 +76,9 @@ test("a subscription outlasts a reload and ends before the application, and a re
   expect(restored).toContain("the next start parks them");
   await terminal.run(`: > heard; ${start}`);
   await terminal.until("sqlite3 app.db 'SELECT min(id), count(*) FILTER (WHERE id > 0) FROM outbox'", "-4|0");
+  expect(await terminal.run("nemcon doctor --database app.db --outbox outbox")).toMatch(
+    /warning.*outbox.* parked rows?,/,
+  );
   await send(5);
   await heard("5");
   await sql("DELETE FROM outbox WHERE id = -3; UPDATE outbox SET id = -id WHERE id < 0");
