@@ -183,7 +183,7 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
       );
     for (const [definition, reason] of [...UNFIT[dialect], ["CREATE TABLE t (id int PRIMARY KEY)", "lacks one of"]]) {
       await server.sql(database, "DROP TABLE IF EXISTS t", definition!);
-      expect(await examine("t")).toEqual({ kind: "unfit", detail: expect.stringContaining(reason) });
+      expect(await examine("t")).toEqual({ kind: "unfit", detail: expect.stringContaining(reason!) });
     }
     const name = `${{ sqlite: "main", postgres: "public", mariadb: database }[dialect]}.Order`;
     const [definition = ""] = /CREATE TABLE.*/.exec((await examine(name))?.detail ?? "") ?? [];

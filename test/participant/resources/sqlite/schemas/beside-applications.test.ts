@@ -40,6 +40,13 @@ describe.each(["cheapest", "alone"] as const)("by the way %s", (ways) => {
     expect(bench.rows("SELECT count(*) FROM keyed")).toEqual([[9n]]);
   });
 
+  test("a table that no other program writes has no gaps in its rowids", () => {
+    const bench = open();
+    commit(bench, 1, "INSERT INTO keyed (rowid, id) VALUES (500, 'a')");
+    commit(bench, 2, "INSERT INTO keyed VALUES ('b', 0)");
+    expect(bench.rows("SELECT rowid FROM keyed ORDER BY 1")).toEqual([[500n], [501n]]);
+  });
+
   test("a rowid that is the table's only key stays SQLite's own", () => {
     const bench = open();
     for (const [at, table] of ["numbered", "keyless"].entries()) {

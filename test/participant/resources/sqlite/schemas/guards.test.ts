@@ -6,6 +6,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { removeGuards } from "../../../../../participant/index.ts";
 import { packWork } from "../../../../../runtime/values/index.ts";
 import { Bench, describeAnswer, id, redoOf, sql, voteOf, type Sql } from "../bench.ts";
+import { openBench } from "../open-bench.ts";
 
 let bench: Bench | null = null;
 afterEach(() => {
@@ -400,4 +401,11 @@ test("a copy is written like any database when its triggers are removed", () => 
     copy.prepare("SELECT name FROM sqlite_schema WHERE name LIKE 'nemcon_guard%' OR name = 'nemcon_held'").all(),
   ).toEqual([]);
   copy.close();
+});
+
+test("a prepared update of one row keeps a REPLACE by the row's unique value away", () => {
+  const bench = openBench("CREATE TABLE t (id INTEGER PRIMARY KEY, u UNIQUE, n); INSERT INTO t VALUES (1, 'a', 0)");
+  bench.run(id(1), sql("SELECT * FROM t"));
+  expect(voteOf(bench.prepare(id(2), sql(["UPDATE t SET n = ? WHERE id = ?", [1n, 1n]])))).toBe("yes");
+  expect(bench.outsideRun("REPLACE INTO t VALUES (2, 'a', 0)", [])).toMatch(/^Refused by nemcon/);
 });

@@ -1,6 +1,6 @@
 /** Programs that write to the file behind nemcon's back, where no triggers refuse it: noticed, alarmed, never overwritten. */
 
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { Bench, id, redoOf, sql, voteOf, describeAnswer } from "../bench.ts";
 
 let bench: Bench | null = null;
@@ -127,4 +127,15 @@ test("a writer that holds the file longer than the wait is a no, not a crash", (
   expect(describeAnswer(at.prepare(id(1), sql("DELETE FROM t")))).toMatch(/^RESOURCE_FAILED: Another program/);
   holder.exec("ROLLBACK");
   expect(voteOf(at.prepare(id(1), sql("DELETE FROM t")))).toBe("yes");
+});
+
+test("a parent with a generated key is not deleted once another program has given it a child", () => {
+  const schema = `CREATE TABLE room (code AS (floor * 10) UNIQUE, id INTEGER PRIMARY KEY, floor);
+    CREATE TABLE guest (room REFERENCES room (code)); INSERT INTO room VALUES (7, 1)`;
+  const bench = new Bench(schema, "cheapest", "detected");
+  onTestFinished(() => bench.close());
+  expect(voteOf(bench.prepare(id(1), sql("DELETE FROM room")))).toBe("yes");
+  bench.outside("INSERT INTO guest VALUES (10)");
+  expect(bench.commit(id(1))).toMatchObject([{ outcome: "damaged" }]);
+  expect(bench.rows("SELECT code FROM room")).toEqual([[10n]]);
 });

@@ -118,3 +118,26 @@ test("a branch with other tables too is tried before its vote, and the trial lea
   expect(vote("INSERT INTO note (body) VALUES ('desk')")).toBe("yes");
   expect(bench.rows("SELECT name, (SELECT count(*) FROM search('desk')) FROM author")).toEqual([["Ann", 0n]]);
 });
+
+const TAGGED = `CREATE TABLE note (id INTEGER PRIMARY KEY, body, size, loud AS (upper(body)));
+  CREATE VIRTUAL TABLE search USING fts5(body, tags); ${on("DELETE", "DELETE FROM search WHERE rowid = old.id;")}`;
+const TAG = "INSERT INTO note VALUES (1, 'lamp', 1); UPDATE search SET tags = 'red';";
+
+test.each(["UPDATE", "UPDATE OF Body"])("a trigger after %s gets the update, and no delete and insert", (event) => {
+  const follow = `CREATE TRIGGER follow AFTER ${event} ON note BEGIN UPDATE search SET body = new.body WHERE rowid = new.id; END;`;
+  const bench = openBench(TAGGED + on("INSERT", ADD) + follow + TAG);
+  bench.run(id(1), sql("UPDATE note SET body = 'desk'"));
+  expect(bench.rows("SELECT * FROM search")).toEqual([["desk", "red"]]);
+});
+
+test("without a trigger for updates, an index of a generated column follows a row that is inserted again", () => {
+  const bench = openBench(TAGGED + on("INSERT", ADD.replace("new.body", "new.loud")) + TAG);
+  bench.run(id(1), sql("DELETE FROM note", "INSERT INTO note VALUES (1, 'desk', 1)"));
+  expect(bench.rows("SELECT body FROM search")).toEqual([["DESK"]]);
+});
+
+test("each index needs its own trigger for deletes", () => {
+  const both = on("INSERT", `${ADD} INSERT INTO older VALUES (new.body);`);
+  const bench = openBench(TABLES + both + on("DELETE", `${REMOVE} SELECT 1 AS older;`));
+  expect(describeAnswer(bench.prepare(id(1), sql(ROW)))).toMatch(/^STATEMENT_REFUSED: The trigger on_INSERT/);
+});

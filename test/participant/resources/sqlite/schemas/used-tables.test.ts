@@ -1,8 +1,12 @@
 /** Only the tables that branches use get nemcon's triggers. */
 
 import SqliteDatabase from "better-sqlite3";
-import { expect, test } from "vitest";
-import { type Bench, describeAnswer, id, sql, voteOf } from "../bench.ts";
+import { expect, onTestFinished, test } from "vitest";
+import {
+  mayStoreIn,
+  parseVirtualTable,
+} from "../../../../../participant/resources/sqlite/statements/virtual-tables.ts";
+import { Bench, describeAnswer, id, redoOf, sql, voteOf } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 
 const SCHEMA = `CREATE TABLE parent (id INTEGER PRIMARY KEY, n); CREATE TABLE child (id INTEGER PRIMARY KEY, parent REFERENCES parent);
@@ -86,3 +90,35 @@ test.each([
       expect(describeAnswer(bench.prepare(id(2), sql(statement)))).toMatch(/^STATEMENT_REFUSED: likeness_chunks/);
   },
 );
+
+test.each([
+  ["DELETE FROM parent WHERE id = 1", "late,parent"],
+  ["SELECT * FROM parent", "parent"],
+])("a new child table beside a prepared %s leaves triggers on %s", (statement, tables) => {
+  const bench = openBench("CREATE TABLE parent (id INTEGER PRIMARY KEY); INSERT INTO parent VALUES (1)");
+  const redo = redoOf(bench.prepareHolding(id(1), sql(statement)));
+  bench.outside("CREATE TABLE late (parent REFERENCES parent)");
+  bench.restart({ [id(1)]: redo });
+  expect(guarded(bench)).toBe(tables);
+});
+
+test("a branch that was prepared without triggers gets them at a start, also on its parent", () => {
+  const bench = new Bench(SCHEMA, "cheapest", "detected");
+  onTestFinished(() => bench.close());
+  bench.run(id(1), sql("INSERT INTO child VALUES (1, 1)"));
+  const redo = redoOf(bench.prepare(id(2), sql("DELETE FROM child WHERE id = 1", "SELECT * FROM other")));
+  bench.outsideWrites = "refused";
+  bench.restart({ [id(2)]: redo });
+  expect(guarded(bench)).toBe("child,other,parent");
+  expect(bench.outsideRun("DELETE FROM child", [])).toMatch(/^Refused by nemcon/);
+});
+
+test.each([
+  ["likeness_vector_chunks00", false],
+  ["likeness_info", false],
+  ["likeness_information", true],
+  ["likeness_more_info", true],
+])("beside a table of sqlite-vec, %s is the application's own: %s", (table, isOwn) => {
+  const virtual = parseVirtualTable("Likeness", "CREATE VIRTUAL TABLE Likeness USING vec0(v)");
+  expect(mayStoreIn(virtual, table)).toBe(!isOwn);
+});

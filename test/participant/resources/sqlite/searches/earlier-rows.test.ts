@@ -2,7 +2,8 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { Bench, id, resultsOf, sql } from "../bench.ts";
+import { Bench, describeAnswer, id, resultsOf, sql } from "../bench.ts";
+import { openBench } from "../open-bench.ts";
 
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, u UNIQUE, n CHECK (1)); CREATE TABLE other (n);
   CREATE TABLE c (g AS (n + 1) REFERENCES p, id INTEGER PRIMARY KEY, p INTEGER REFERENCES p ON DELETE CASCADE, n);
@@ -13,6 +14,7 @@ const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, u UNIQUE, n CHECK (1)); 
   CREATE TABLE owner (id INTEGER PRIMARY KEY, u UNIQUE); CREATE TABLE pet (owner INTEGER REFERENCES owner ON DELETE CASCADE);
   CREATE TABLE badge (id INTEGER PRIMARY KEY, u UNIQUE); INSERT INTO owner VALUES (1, 'a'); INSERT INTO badge VALUES (9, 'a');
   CREATE TRIGGER owns AFTER INSERT ON owner BEGIN SELECT 1; END; CREATE TRIGGER earns AFTER INSERT ON badge BEGIN SELECT 1; END;
+  CREATE TRIGGER logs AFTER INSERT ON kind WHEN NEW.id = 2 BEGIN INSERT INTO t (u) VALUES ('k'); END;
   CREATE TRIGGER moves AFTER UPDATE ON other BEGIN
     UPDATE t SET id = 3 WHERE id = 9; INSERT INTO t (u) VALUES ('x'); UPDATE t SET id = 9 WHERE id = 3; END;
   INSERT INTO p VALUES (1, 'a', 0), (2, 'b', 0); INSERT INTO c VALUES (1, 1, NULL); INSERT INTO t VALUES (1, 'a'), (2, 'b'), (9, 'c');`;
@@ -56,6 +58,7 @@ describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTr
     "INSERT INTO c VALUES (5, 2, NULL); REPLACE INTO p VALUES (2, 'x', 0)",
     "INSERT INTO c VALUES (5, 2, NULL); DELETE FROM p WHERE id = 2; INSERT INTO c VALUES (6, 2, NULL)",
     "INSERT INTO t VALUES (5, 'z'); UPDATE other SET n = 2",
+    "INSERT INTO t VALUES (20, 'z'); INSERT INTO kind VALUES (2)",
     // Only a statement that fires a trigger runs with recursive triggers off, and then REPLACE deletes rows unseen.
     "INSERT INTO pet VALUES (1); REPLACE INTO owner VALUES (1, 'x')",
     "INSERT INTO pet VALUES (1); REPLACE INTO owner VALUES (2, 'a')",
@@ -80,4 +83,22 @@ describe.each(["on", "off"] as const)("with recursive triggers %s", (recursiveTr
     const call = sql("DELETE FROM t WHERE id = 9", "INSERT INTO t (u) VALUES ('w') RETURNING id");
     expect(resultsOf(bench.work(id(1), 1, call))[1]?.rows).toEqual([[6n]]);
   });
+});
+
+test("a later call that changes an earlier row's generated key breaks a deferred foreign key", () => {
+  const bench = openBench(`CREATE TABLE room (code AS (floor * 10) UNIQUE, id INTEGER PRIMARY KEY, floor);
+    CREATE TABLE guest (room REFERENCES room (code) DEFERRABLE INITIALLY DEFERRED)`);
+  for (const text of ["INSERT INTO room VALUES (7, 1)", "INSERT INTO guest VALUES (10)", "UPDATE room SET floor = 2"])
+    expect(describeAnswer(bench.work(id(1), 1, sql(text)))).toBe("ok");
+  expect(describeAnswer(bench.prepare(id(1), null))).toMatch(/^CONSTRAINT: .*no row of room/);
+});
+
+test.each([
+  ["CREATE UNIQUE INDEX names ON t (name)", /^CONFLICT: .*UNIQUE constraint failed: t\.name\. Begin again/],
+  ["ALTER TABLE t RENAME name TO title", /^CONFLICT: .*the columns of the table t were changed/],
+])("after an outside %s, an earlier row that no longer fits ends its branch", (migration, answer) => {
+  const bench = openBench("CREATE TABLE t (id INTEGER PRIMARY KEY, name); INSERT INTO t VALUES (1, 'a')");
+  bench.work(id(1), 1, sql("INSERT INTO t VALUES (2, 'a')"));
+  bench.outside(migration);
+  expect(describeAnswer(bench.work(id(1), 2, sql("SELECT 1")))).toMatch(answer);
 });

@@ -116,6 +116,11 @@ test("a value that a row had only within a call stays locked", () => {
   expect(work(2, "INSERT INTO person (mail) VALUES ('x')")).toMatch(/^CONFLICT/);
 });
 
+test("the unique value of a row that a call has inserted and deleted stays locked", () => {
+  bench.work(id(1), 1, sql("INSERT INTO tag VALUES ('x', 7)", "DELETE FROM tag WHERE n = 7"));
+  expect(work(2, "INSERT INTO tag VALUES ('x', 0)")).toMatch(/^CONFLICT/);
+});
+
 test.each(["REPLACE INTO owner VALUES (1, 'x')", "UPDATE OR REPLACE owner SET id = 1 WHERE id = 2"])(
   "a parent that is replaced without recursive triggers gets no new child: %s",
   (replace) => {
