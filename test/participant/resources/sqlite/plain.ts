@@ -21,18 +21,21 @@ export function openPlain(script: string): SqliteDatabase.Database {
  * The same with TEMP triggers that do nothing. In which order a statement visits its rows is SQLite's to choose, and it
  * chooses otherwise where a table has triggers: an UPDATE whose unique values collide only on the way may then fail
  * or not. The resource's own triggers have that effect too, so this is what its order is compared with.
+ * A BEFORE INSERT trigger also makes SQLite check a STRICT table's types before its NULLs (schemas/triggers.test.ts).
  */
 export function openWatched(script: string): SqliteDatabase.Database {
   const watched = openPlain(script);
   const tables = watched
-    .prepare<[], string>(
-      "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite%'",
+    .prepare<[], [string, number]>(
+      "SELECT name, strict FROM pragma_table_list WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite%'",
     )
-    .pluck()
+    .raw()
     .all();
-  for (const table of tables)
+  for (const [table, strict] of tables) {
+    if (strict) watched.exec(`CREATE TEMP TRIGGER before_${table} BEFORE INSERT ON main.${table} BEGIN SELECT 1; END`);
     for (const event of ["INSERT", "UPDATE", "DELETE"])
       watched.exec(`CREATE TEMP TRIGGER watch_${event}_${table} AFTER ${event} ON main.${table} BEGIN SELECT 1; END`);
+  }
   return watched;
 }
 

@@ -91,3 +91,13 @@ test("a trigger fires itself for other rows, and for rows that REPLACE deletes",
   bench.run(id(1), sql("REPLACE INTO t(id, v) VALUES (9, 'a')"));
   expect(bench.rows("SELECT id FROM t")).toEqual([[9n]]);
 });
+
+test("a wrong type in a STRICT table's ignored row fails a branch, as it fails the application's own connection", () => {
+  const bench = new Bench("CREATE TABLE t (a REAL, b TEXT NOT NULL) STRICT");
+  onTestFinished(() => bench.close());
+  const insert = "INSERT OR IGNORE INTO t VALUES (x'', NULL)";
+  expect(bench.outsideRun(insert, [])).toBeNull();
+  expect(describeAnswer(bench.prepare(id(1), sql(insert)))).toMatch(/^STATEMENT_FAILED: cannot store BLOB/);
+  expect(bench.outsideRun(insert, [])).toMatch(/^cannot store BLOB/);
+  expect(voteOf(bench.prepare(id(2), sql(insert.replace("x''", "1"))))).toBe("read-only");
+});
