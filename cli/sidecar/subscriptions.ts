@@ -88,8 +88,9 @@ export class Subscriptions {
         if (!known?.last) this.options.log.info(noMessageYet({ participant, topic }));
         return;
       } catch (thrown) {
-        // The relay reports a participant that is away, and it needs no right to list topics.
-        if (!NemconError.from(thrown).retryable) return;
+        // The relay reports a participant that is away or has not joined yet, and it needs no right to list topics.
+        const { retryable, reason } = NemconError.from(thrown);
+        if (!retryable && reason !== "UNKNOWN_PARTICIPANT") return;
         await this.pause(RETRY_MS);
       }
   }

@@ -85,3 +85,12 @@ test("a subscription outlasts a reload and ends before the application, and a re
   await heard("5 4");
   expect(await terminal.run("grep -c 'are parked under negative ids' log")).toBe("1\n");
 });
+
+test("a subscription names a topic without messages once its participant has joined", async () => {
+  const terminal = await withCluster();
+  await terminal.run("nemcon sidecar --database app.db --subscribe late/t=http://127.0.0.1:7483/ -- sleep 600 2>log &");
+  await terminal.until("grep -c 'serves its application' log", "1");
+  expect(await terminal.run("cat log")).not.toContain("has had no message");
+  await terminal.run("nemcon sidecar --database late.db -- sleep 600 2>late.log &");
+  await terminal.until("grep -c 'late has had no message of t yet' log", "1");
+});
