@@ -149,8 +149,6 @@ function oneRun(
 test.each([
   ["one-shot", "cheapest"],
   ["interactive", "cheapest"],
-  ["one-shot", "grouped"],
-  ["interactive", "grouped"],
   ["one-shot", "alone"],
   ["interactive", "alone"],
   ["called", "cheapest"],

@@ -15,7 +15,7 @@ export interface SqliteResourceOptions extends SqliteSettings {
   readonly busyMs?: number;
   /** Whether the write lock is kept while a branch is prepared (branches/write-hold.ts). Default: false. */
   readonly holdsWriteLock?: boolean;
-  /** For tests: "alone" tries every branch out in a savepoint of its own, "grouped" plans none. Default: the cheapest way that fits. */
+  /** For tests: "alone" plans no branch, and "grouped" means the same. Default: the cheapest way that fits. */
   readonly ways?: "cheapest" | "grouped" | "alone";
   /** Runs statements that may take long. Default: just runs them. */
   readonly watch?: <Result>(statement: string, run: () => Result) => Result;
@@ -37,5 +37,5 @@ export interface SqliteResourceOptions extends SqliteSettings {
   readonly onTablesChanged?: (changes: readonly TableChange[]) => void;
 }
 
-/** planned: by SELECTs, nothing written; grouped: tried out behind others in one transaction; alone: in a savepoint of its own. */
+/** planned: by SELECTs, nothing written; alone: tried out in a savepoint of its own. No call is counted as grouped. */
 export type PreparePath = "planned" | "grouped" | "alone";

@@ -24,10 +24,10 @@ import {
 } from "../../../runtime/values/index.ts";
 import { SqliteStore } from "../../../lab/testing/store.ts";
 
-/** Each way of preparing a branch has a schema that needs it (docs/internals/architecture.md). */
+/** Branches on the first schema are planned, and those on the others are tried out (docs/internals/architecture.md). */
 const schemas = {
   planned: "CREATE TABLE item(key TEXT PRIMARY KEY, value INTEGER NOT NULL, writer TEXT NOT NULL)",
-  grouped:
+  checked:
     "CREATE TABLE item(key TEXT PRIMARY KEY, value INTEGER NOT NULL CHECK (value < 1000000), writer TEXT NOT NULL)",
   alone: `CREATE TABLE item(key TEXT PRIMARY KEY, value INTEGER NOT NULL, writer TEXT NOT NULL) WITHOUT ROWID;
     CREATE TABLE log(key, value);

@@ -31,7 +31,7 @@ import {
 } from "../../../tables/index.ts";
 import type { SqliteTables } from "../../../tables/sqlite/tables.ts";
 import type { PreparePath, SqliteResourceOptions } from "../options.ts";
-import { attempt, attemptInGroup, type BranchSoFar, type Done, type Failed } from "../prepare/attempt.ts";
+import { attempt, type BranchSoFar, type Done, type Failed } from "../prepare/attempt.ts";
 import { attemptWithSavepoints, hasSavepoints, passed } from "../prepare/savepoints.ts";
 import { locksOfFailure, obstacleBehind, obstacleOf, type Obstacle } from "../prepare/verdict.ts";
 import { newBranch, type SqliteBranch } from "../rows/branch.ts";
@@ -54,7 +54,6 @@ export class Executor {
   private readonly file: FileWatch;
   private readonly session: WorkSession;
   private readonly mayPlan: boolean;
-  private readonly mayGroup: boolean;
   /** The locks that a waiting call did not get. While others hold one of them, the call need not run again. */
   private readonly wanted = new WeakMap<ResourceCall["request"], readonly Lock[]>();
 
@@ -70,8 +69,7 @@ export class Executor {
     this.open = open;
     this.file = file;
     this.session = session;
-    this.mayPlan = options.ways !== "alone" && options.ways !== "grouped";
-    this.mayGroup = options.ways !== "alone";
+    this.mayPlan = (options.ways ?? "cheapest") === "cheapest";
   }
 
   execute(calls: readonly ResourceCall[]): readonly (ResourceAnswer | null)[] {
@@ -249,7 +247,7 @@ export class Executor {
       return this.decided(call, branch, asAsked(planned, operations), own);
     }
     try {
-      return this.refuseIfInvalidatedAtWork(call, branch) ?? this.tryOut(call, branch, before, work, operations, own);
+      return this.tryOut(call, branch, work, operations, own);
     } catch (error) {
       if (error !== this.session.unworkable) throw error;
       return this.unworkable(call, operations, error);
@@ -324,39 +322,18 @@ export class Executor {
     );
   }
 
-  /** The snapshot may have been renewed for the work connection's transaction, and then shows what it did not before. */
-  private refuseIfInvalidatedAtWork(call: ResourceCall, branch: SqliteBranch): ResourceAnswer | null {
-    this.session.begin();
-    return this.refuseIfInvalidated(call, branch);
-  }
-
   private tryOut(
     call: ResourceCall,
     branch: SqliteBranch,
-    before: BranchSoFar,
     { operations: all }: ResolvedWork,
     operations: readonly DatabaseOperation[],
     own: OwnWork | null,
   ): ResourceAnswer {
-    if (this.mayGroup && branch.brokenKey === null && this.session.planner?.mayShare(before, operations) === true) {
-      this.session.isShared = true;
-      const outcome = asAsked(
-        attemptInGroup(this.session.begin(), this.session.committed, before, operations),
-        operations,
-      );
-      // Anything else may be the doing of another branch in the group.
-      if (outcome.ok && this.open.lockTable.clashes(call.transaction, outcome.locks).length === 0) {
-        this.ways.grouped += 1;
-        return this.succeeded(call, branch, outcome, own);
-      }
-    }
-    // A rollback and a new transaction cost less than a savepoint, but let other programs write in between.
-    if (this.session.isShared) this.session.rollback();
     const work = this.session.begin();
-    this.ways.alone += 1;
+    // The snapshot may have been renewed for that transaction, and then shows what it did not before.
     const refusal = this.refuseIfInvalidated(call, branch);
     if (refusal !== null) return refusal;
-    // The snapshot may be a new one.
+    this.ways.alone += 1;
     const soFar = this.soFar(call.transaction, branch);
     const outcome = hasSavepoints(operations)
       ? attemptWithSavepoints(work, this.session.committed, soFar, branch.savepoints, all)
@@ -485,8 +462,6 @@ export class Executor {
   }
 
   private giveWay(transaction: TransactionId, to: TransactionId): void {
-    // Of this turn's branches that were tried out together, the later ones would see what it wrote, and no lock on it.
-    if (this.session.isShared) this.session.rollback();
     const overtaken = `The transaction ${to}, which began earlier, needed what this one had locked. Try again.`;
     this.open.overtake(transaction, overtaken);
   }

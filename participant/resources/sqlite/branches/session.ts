@@ -24,8 +24,6 @@ export class WorkSession {
   planner: Planner | null = null;
   /** Why this turn can have no transaction of the work connection; null: it was not refused one. */
   unworkable: Error | null = null;
-  /** Branches of a group wrote to the work connection since its transaction began. */
-  isShared = false;
   /** The snapshot has none of the idempotency keys of the calls that are being executed. */
   areKeysNew = false;
 
@@ -101,7 +99,6 @@ export class WorkSession {
 
   rollback(): void {
     if (this.work?.db.inTransaction === true) this.work.rollback();
-    this.isShared = false;
   }
 
   connectWork(): WorkConnection {

@@ -99,7 +99,7 @@ export function attempt(
   const { bytes } = budget;
   let wanted = isNarrow ? [] : rows;
   for (let runs = 1; ; runs += 1) {
-    const each = new Attempt(work, committed, before, false, budget);
+    const each = new Attempt(work, committed, before, budget);
     const outcome = work.undoing(() => each.run(operations, wanted));
     const { missed, present } = each.earlier;
     const isProved = outcome.ok && outcome.brokenKey === null && missed.size === 0;
@@ -110,22 +110,11 @@ export function attempt(
   }
 }
 
-/** The same without a savepoint: what the operations wrote stays, whatever comes of them, for the caller to roll back. */
-export function attemptInGroup(
-  work: WorkConnection,
-  committed: Rows,
-  before: BranchSoFar,
-  operations: readonly DatabaseOperation[],
-): Done | Failed {
-  return new Attempt(work, committed, before, true, { bytes: 0 }).run(operations, []);
-}
-
 class Attempt {
   readonly earlier: EarlierRows;
   private readonly work: WorkConnection;
   private readonly committed: Rows;
   private readonly before: BranchSoFar;
-  private readonly isInGroup: boolean;
   private readonly budget: ResultBudget;
   private readonly size: BranchSize;
   private readonly touched: TouchedRows;
@@ -136,10 +125,9 @@ class Attempt {
   private lastChanges: number | null;
   private lastInsertRowid: bigint;
 
-  constructor(work: WorkConnection, committed: Rows, before: BranchSoFar, isInGroup: boolean, budget: ResultBudget) {
+  constructor(work: WorkConnection, committed: Rows, before: BranchSoFar, budget: ResultBudget) {
     this.budget = budget;
     this.work = work;
-    this.isInGroup = isInGroup;
     this.committed = committed;
     this.before = before;
     this.earlier = new EarlierRows(work, committed, before.changes);
@@ -176,7 +164,7 @@ class Attempt {
     const runAll = (): OperationResult[] =>
       operations.map((operation) => (operation.kind === "function" ? this.call(operation) : this.operate(operation)));
     const { watch } = this.work.options;
-    if (this.isInGroup || watch === undefined) return runAll();
+    if (watch === undefined) return runAll();
     return watch(operations.map((each) => (each.kind === "sql" ? each.statement : each.name)).join("; "), runAll);
   }
 

@@ -22,7 +22,6 @@ import { Refusal } from "../../../sql/refusal.ts";
 import { ChangeIndex } from "../rows/change-index.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
 import { type ChangedRow, effectOf, locksOfPoint } from "../rows/footprint.ts";
-import { isShareable } from "../statements/group.ts";
 import { isSame, keysOf, rowidKey } from "../rows/keys.ts";
 import { forUpdate, type Lock, rowLock, valueLock } from "../rows/locks.ts";
 import { changesAny, equalIn, parentsOf, searchesOfInsert } from "../rows/key-searches.ts";
@@ -63,13 +62,6 @@ interface UpdateByRowid {
   readonly isPlain: boolean;
 }
 
-/** What is known of a text. */
-interface Known {
-  /** null: to be tried out. */
-  readonly ready: Ready | null;
-  readonly isShareable: boolean;
-}
-
 const TEXTS_KEPT = 512;
 
 /** Plans by text, for one schema version. */
@@ -77,7 +69,8 @@ export class Planner {
   private readonly work: WorkConnection;
   readonly rows: Rows;
   readonly schema: Schema;
-  private readonly known = new Map<string, Known>();
+  /** By text; null: the statement has to be tried out. */
+  private readonly known = new Map<string, Ready | null>();
   private ahead = new Map<Table, ReadonlyMap<unknown, FullRow>>();
 
   /** @param rows of the journal's connection: committed data, inside a read transaction that `work`'s schema holds in */
@@ -128,7 +121,7 @@ export class Planner {
       const operation = work?.operations[0];
       if (operation?.kind !== "sql") continue;
       const { statement, parameters } = operation;
-      const update = this.known.get(statement)?.ready?.update;
+      const update = this.known.get(statement)?.update;
       if (update?.isPlain !== true || !("parameter" in update.rowid) || !isList(parameters)) continue;
       const rowid = parameters[update.rowid.parameter];
       if (typeof rowid !== "bigint") continue;
@@ -149,7 +142,7 @@ export class Planner {
   /** For a branch that is one update of one row by its rowid (rows/updates.ts). @returns null: it is more than that */
   updateRow(operation: SqlOperation): { readonly before: Image; readonly update: RowUpdate } | null {
     try {
-      const { ready } = this.find(operation);
+      const ready = this.find(operation);
       if (ready === null || ready.update === null || (operation.expectRows ?? 1) !== 1) return null;
       const { plan, rowid: operand, isPlain } = ready.update;
       const { table, sources, sets } = plan;
@@ -169,20 +162,8 @@ export class Planner {
     }
   }
 
-  /** Whether these may be tried out behind other branches: see group.ts. */
-  mayShare(before: BranchSoFar, operations: readonly DatabaseOperation[]): boolean {
-    // Changes of earlier calls would have to be put back first.
-    if (before.changes.rows.length > 0 || before.changes.marks.size > 0) return false;
-    try {
-      return operations.every((operation) => operation.kind === "sql" && this.find(operation).isShareable);
-    } catch (error) {
-      if (!isOfStatement(error)) throw error;
-      return false;
-    }
-  }
-
   /** @throws Refusal, or SQLite's error */
-  find(operation: SqlOperation): Known {
+  find(operation: SqlOperation): Ready | null {
     const known = this.known.get(operation.statement);
     if (known !== undefined) return known;
     if (this.known.size >= TEXTS_KEPT) this.known.clear();
@@ -191,19 +172,17 @@ export class Planner {
     return made;
   }
 
-  private make(operation: SqlOperation): Known {
+  private make(operation: SqlOperation): Ready | null {
     const { analyst, schema } = this.work;
     const text = operation.statement;
     const statement = analyst.parse(text);
     const analysis = analyst.analyse(text, statement);
-    const pattern = analyst.pattern(statement);
-    const known = { ready: null, isShareable: isShareable(statement, analysis, schema, pattern) };
-    const plan = planOf(statement, analysis, schema, pattern);
-    if (plan === null) return known;
+    const plan = planOf(statement, analysis, schema, analyst.pattern(statement));
+    if (plan === null) return null;
     const prepared = this.rows.prepare(plan.kind === "select" ? text : plan.sql);
     const described = analysis.columns;
     const columns = described.map(({ name }) => name);
-    return { ...known, ready: { statement, plan, prepared, columns, described, update: updateByRowid(plan) } };
+    return { statement, plan, prepared, columns, described, update: updateByRowid(plan) };
   }
 }
 
@@ -253,7 +232,7 @@ class PlannedAttempt {
       // What it would ask for is not known, and it should not run twice.
       if (operation.kind === "function") return null;
       if (operation.forUpdate === true) isForUpdate = true;
-      const known = this.planner.find(operation).ready;
+      const known = this.planner.find(operation);
       if (known === null) return null;
       const first = this.looked.length;
       const result = this.operate(known, bind(operation, known.statement.tokens));

@@ -115,7 +115,7 @@ export function planOf(statement: Statement, analysis: Analysis, schema: Schema,
 }
 
 /** Whether there is more to the statement than rows of the table and functions of them. */
-export function beyondOneTable({ tokens, verb }: Statement, analysis: Analysis, table: Table): boolean {
+function beyondOneTable({ tokens, verb }: Statement, analysis: Analysis, table: Table): boolean {
   const stays = (names: ReadonlySet<string>): boolean => [...names].every((name) => name === table.id);
   return (
     analysis.readInside.size > 0 ||

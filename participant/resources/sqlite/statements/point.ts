@@ -1,4 +1,4 @@
-/** Statements that look at one row by its whole key, which can be planned or grouped. */
+/** Statements that look at one row by its whole key, which can be planned. */
 
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { isWord } from "../../../sql/tokens.ts";

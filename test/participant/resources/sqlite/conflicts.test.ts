@@ -346,7 +346,7 @@ describe("waiting", () => {
       },
     ]);
     expect(done).toMatchObject([{ ok: true }, { ok: true }, { ok: true }]);
-    expect(at.resource.ways).toMatchObject({ grouped: 2, alone: 0 });
+    expect(at.resource.ways).toMatchObject({ alone: 2 });
     at.prepare(id(6), null);
     at.commit(id(6));
     expect(at.rows("SELECT n FROM pair WHERE x > 4")).toEqual([[1n], [1n]]);

@@ -39,7 +39,7 @@ test.each<[what: string, statement: Sql]>([
   ["a scan", "SELECT count(name) FROM item WHERE name <> ''"],
   ["an update of all", "UPDATE item SET name = 'x'"],
 ])("%s is refused, and the next row is served", (_what, statement) => {
-  for (const ways of ["cheapest", "grouped", "alone"] as const) {
+  for (const ways of ["cheapest", "alone"] as const) {
     const at = rows(ways);
     damage(at);
     at.restart();

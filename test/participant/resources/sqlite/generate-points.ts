@@ -1,4 +1,4 @@
-/** Random tables without surprises and statements on one row by its key: most of them can be planned or grouped. */
+/** Random tables without surprises and statements on one row by its key: most of them can be planned. */
 
 import { type Dice, type RandomStatement, randomStatement, randomValue, type Shape } from "./generate.ts";
 

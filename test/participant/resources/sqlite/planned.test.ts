@@ -19,7 +19,7 @@ function open(schema: string, ways: Ways = "cheapest", outsideWrites?: "detected
 function wayOf(at: Bench, act: () => void): PreparePath {
   const before = { ...at.resource.ways };
   act();
-  const [way] = (["planned", "grouped", "alone"] as const).filter((each) => at.resource.ways[each] > before[each]);
+  const [way] = (["planned", "alone"] as const).filter((each) => at.resource.ways[each] > before[each]);
   return way!;
 }
 
@@ -60,13 +60,13 @@ const statements: readonly (readonly [rule: string, way: PreparePath, ...work: S
   ["parameters by name", "planned", ["UPDATE t SET a = :a, b = :b WHERE id = :id", { id: 1n, a: 7n, b: "x" }]],
   ["an alias", "planned", ["UPDATE t AS x SET a = x.a + 1 WHERE x.id = ?", [1n]]],
   ["RETURNING of columns", "planned", ["UPDATE t SET d = ?, a = 3 WHERE id = ? RETURNING d, ID AS key, *", [4n, 1n]]],
-  ["RETURNING of more", "grouped", ["UPDATE t SET a = 3 WHERE id = ? RETURNING a + 1", [1n]]],
+  ["RETURNING of more", "alone", ["UPDATE t SET a = 3 WHERE id = ? RETURNING a + 1", [1n]]],
   ["an integer into REAL", "planned", ["UPDATE t SET d = ? WHERE id = 1", [2n ** 53n + 1n]]],
-  ["a text of digits into INTEGER", "grouped", ["UPDATE t SET a = ? WHERE id = 1", ["5"]]],
-  ["5.0 into INTEGER", "grouped", ["UPDATE t SET a = ? WHERE id = 1", [5]]],
-  ["an integer into TEXT", "grouped", ["UPDATE t SET b = ? WHERE id = 1", [5n]]],
-  ["-0.0 into REAL", "grouped", ["UPDATE t SET d = ? WHERE id = 1", [-0]]],
-  ["-0.0 into a column without a type", "grouped", ["UPDATE t SET c = ? WHERE id = 1", [-0]]],
+  ["a text of digits into INTEGER", "alone", ["UPDATE t SET a = ? WHERE id = 1", ["5"]]],
+  ["5.0 into INTEGER", "alone", ["UPDATE t SET a = ? WHERE id = 1", [5]]],
+  ["an integer into TEXT", "alone", ["UPDATE t SET b = ? WHERE id = 1", [5n]]],
+  ["-0.0 into REAL", "alone", ["UPDATE t SET d = ? WHERE id = 1", [-0]]],
+  ["-0.0 into a column without a type", "alone", ["UPDATE t SET c = ? WHERE id = 1", [-0]]],
   ["infinity", "planned", ["UPDATE t SET d = ?, a = ? WHERE id = 1", [Infinity, -Infinity]]],
   ["all 64 bits", "planned", ["UPDATE t SET a = ?, c = ? WHERE id = 1", [2n ** 63n - 1n, -(2n ** 63n)]]],
   [
@@ -74,51 +74,51 @@ const statements: readonly (readonly [rule: string, way: PreparePath, ...work: S
     "planned",
     ["UPDATE t SET b = ?, c = ? WHERE id = 1", ["x\0y", Buffer.from([0, 255])]],
   ],
-  ["an overflow", "grouped", ["UPDATE t SET a = abs(?) WHERE id = 1", [-(2n ** 63n)]]],
-  ["a sum that overflows becomes real", "grouped", ["UPDATE t SET a = a + ? WHERE id = 1", [2n ** 63n - 1n]]],
-  ["a column twice in SET", "grouped", "UPDATE t SET a = 1, a = 2 WHERE id = 1"],
-  ["NULL where none may be", "grouped", "UPDATE t SET n = NULL WHERE id = 1"],
-  ["the key itself", "grouped", "UPDATE t SET id = 5 WHERE id = 1"],
+  ["an overflow", "alone", ["UPDATE t SET a = abs(?) WHERE id = 1", [-(2n ** 63n)]]],
+  ["a sum that overflows becomes real", "alone", ["UPDATE t SET a = a + ? WHERE id = 1", [2n ** 63n - 1n]]],
+  ["a column twice in SET", "alone", "UPDATE t SET a = 1, a = 2 WHERE id = 1"],
+  ["NULL where none may be", "alone", "UPDATE t SET n = NULL WHERE id = 1"],
+  ["the key itself", "alone", "UPDATE t SET id = 5 WHERE id = 1"],
   ["a column that children may refer to", "planned", "UPDATE p SET code = 'uno' WHERE id = 1"],
   ["a unique value", "planned", "UPDATE u SET x = 'A' WHERE id = 1"],
-  ["a unique value that another row has", "grouped", "UPDATE u SET x = 'B' WHERE id = 1"],
-  ["a unique value in another spelling", "grouped", "UPDATE u SET y = 'ONE' WHERE id = 1"],
-  ["a unique value in a spelling that another row has", "grouped", "UPDATE u SET y = 'TWO' WHERE id = 1"],
+  ["a unique value that another row has", "alone", "UPDATE u SET x = 'B' WHERE id = 1"],
+  ["a unique value in another spelling", "alone", "UPDATE u SET y = 'ONE' WHERE id = 1"],
+  ["a unique value in a spelling that another row has", "alone", "UPDATE u SET y = 'TWO' WHERE id = 1"],
   ["no unique value", "planned", "UPDATE u SET x = NULL WHERE id = 1"],
   [
     "unique values that change places",
-    "grouped",
+    "alone",
     "UPDATE u SET x = NULL WHERE id = 1",
     "UPDATE u SET x = 'a' WHERE id = 2",
   ],
   ["a column beside a unique one", "planned", "UPDATE p SET n = 1 WHERE id = 1"],
   ["a foreign key", "planned", "UPDATE c SET p = 2 WHERE id = 1"],
-  ["a foreign key to nothing", "grouped", "UPDATE c SET p = 7 WHERE id = 1"],
+  ["a foreign key to nothing", "alone", "UPDATE c SET p = 7 WHERE id = 1"],
   ["no foreign key", "planned", "UPDATE c SET p = NULL WHERE id = 1"],
   [
     "a child of a parent that came with it",
-    "grouped",
+    "alone",
     "INSERT INTO p(id) VALUES (7)",
     "INSERT INTO c(id, p) VALUES (7, 7)",
   ],
-  ["a row that refers to itself", "grouped", "INSERT INTO tree VALUES (5, 5)"],
+  ["a row that refers to itself", "alone", "INSERT INTO tree VALUES (5, 5)"],
   ["a row that refers to another", "planned", "INSERT INTO tree VALUES (5, 1)"],
   ["a column beside a foreign key", "planned", "UPDATE c SET n = 2 WHERE id = 1"],
-  ["CHECK", "grouped", "UPDATE checked SET n = 10 WHERE id = 1"],
+  ["CHECK", "alone", "UPDATE checked SET n = 10 WHERE id = 1"],
   ["STRICT", "planned", ["UPDATE strict SET n = ?, r = ?, t = ?, o = ? WHERE id = 1", [1n, 1n, "x", 5]]],
-  ["STRICT, of another type", "grouped", ["UPDATE strict SET n = ? WHERE id = 1", ["x"]]],
-  ["STRICT, a blob as text", "grouped", ["UPDATE strict SET t = ? WHERE id = 1", [Buffer.from("x")]]],
-  ["a generated column", "grouped", "UPDATE made SET n = 5 WHERE id = 1"],
+  ["STRICT, of another type", "alone", ["UPDATE strict SET n = ? WHERE id = 1", ["x"]]],
+  ["STRICT, a blob as text", "alone", ["UPDATE strict SET t = ? WHERE id = 1", [Buffer.from("x")]]],
+  ["a generated column", "alone", "UPDATE made SET n = 5 WHERE id = 1"],
   ["a look at a generated column", "planned", "SELECT g FROM made WHERE id = 1"],
-  ["a partial index", "grouped", "UPDATE part SET n = 5 WHERE id = 1"],
-  ["an index on an expression", "grouped", ["UPDATE ex SET n = ? WHERE id = 1", [-(2n ** 63n)]]],
+  ["a partial index", "alone", "UPDATE part SET n = 5 WHERE id = 1"],
+  ["an index on an expression", "alone", ["UPDATE ex SET n = ? WHERE id = 1", [-(2n ** 63n)]]],
   ["a trigger", "alone", "UPDATE watched SET n = 5 WHERE id = 1"],
   ["a subquery", "alone", "UPDATE t SET a = (SELECT max(n) FROM p) WHERE id = 1"],
   ["a random value", "alone", "UPDATE t SET a = random() % 1 WHERE id = 1"],
   ["what the connection did before", "alone", "SELECT last_insert_rowid(), id FROM t WHERE id = 1"],
   ["a scan", "alone", "UPDATE t SET a = 1 WHERE a = 2"],
   ["OR", "alone", "UPDATE t SET a = 1 WHERE id = 1 OR a = 2"],
-  ["a key of another kind", "grouped", ["UPDATE t SET a = 1 WHERE id = ?", ["1.0"]]],
+  ["a key of another kind", "alone", ["UPDATE t SET a = 1 WHERE id = ?", ["1.0"]]],
   ["an integer key as text", "planned", ["UPDATE t SET a = 1 WHERE id = ?", ["1"]]],
   ["OR IGNORE", "alone", "UPDATE OR IGNORE t SET a = 1 WHERE id = 1"],
   ["a text key in another spelling", "planned", ["UPDATE w SET a = a + 1 WHERE k = ?", ["kEY"]]],
@@ -127,25 +127,25 @@ const statements: readonly (readonly [rule: string, way: PreparePath, ...work: S
   ["a text key beside the rowid", "planned", ["UPDATE named SET a = 2 WHERE k = ?", ["k"]]],
   ["an insert with its key", "planned", ["INSERT INTO t(id, a, b) VALUES (?, ?, 'x')", [9n, 5n]]],
   ["an insert of all columns", "planned", ["INSERT INTO t VALUES (9, 1, 'x', NULL, ?, 4) RETURNING d, n", [1n]]],
-  ["an insert under a key that is taken", "grouped", ["INSERT INTO t(id) VALUES (?)", [1n]]],
+  ["an insert under a key that is taken", "alone", ["INSERT INTO t(id) VALUES (?)", [1n]]],
   ["an insert without a key", "planned", ["INSERT INTO t(a) VALUES (?)", [1n]]],
   ["an insert into a table without a key", "planned", ["INSERT INTO log VALUES (?) RETURNING what", [1n]]],
   ["two inserts without a key", "planned", "INSERT INTO t(a) VALUES (1)", "INSERT INTO t(id, a) VALUES (NULL, 2)"],
-  ["an insert after a delete", "grouped", "DELETE FROM t WHERE id = 2", "INSERT INTO t(a) VALUES (1)"],
-  ["an insert whose default is more than a value", "grouped", "INSERT INTO u(id) VALUES (9)"],
-  ["an insert of two rows", "grouped", "INSERT INTO t(id) VALUES (8), (9)"],
-  ["an insert with a converted value", "grouped", ["INSERT INTO t(id, a) VALUES (9, ?)", ["12"]]],
+  ["an insert after a delete", "alone", "DELETE FROM t WHERE id = 2", "INSERT INTO t(a) VALUES (1)"],
+  ["an insert whose default is more than a value", "alone", "INSERT INTO u(id) VALUES (9)"],
+  ["an insert of two rows", "alone", "INSERT INTO t(id) VALUES (8), (9)"],
+  ["an insert with a converted value", "alone", ["INSERT INTO t(id, a) VALUES (9, ?)", ["12"]]],
   ["an insert with a unique value", "planned", "INSERT INTO p VALUES (9, 'nine', 0)"],
-  ["an insert with a unique value that is taken", "grouped", "INSERT INTO p VALUES (9, 'one', 0)"],
+  ["an insert with a unique value that is taken", "alone", "INSERT INTO p VALUES (9, 'one', 0)"],
   [
     "two inserts with unique values",
-    "grouped",
+    "alone",
     "INSERT INTO p VALUES (9, 'nine', 0)",
     "INSERT INTO p VALUES (10, 'nine', 0)",
   ],
-  ["AUTOINCREMENT", "grouped", "INSERT INTO auto(id, n) VALUES (50, 1)"],
+  ["AUTOINCREMENT", "alone", "INSERT INTO auto(id, n) VALUES (50, 1)"],
   ["an insert without a rowid", "planned", ["INSERT INTO w(k, a) VALUES (?, 1)", ["new"]]],
-  ["an insert under a key of another spelling", "grouped", ["INSERT INTO w(k, a) VALUES (?, 1)", ["KEY"]]],
+  ["an insert under a key of another spelling", "alone", ["INSERT INTO w(k, a) VALUES (?, 1)", ["KEY"]]],
   [
     "an upsert of a row that is there",
     "planned",
@@ -163,36 +163,31 @@ const statements: readonly (readonly [rule: string, way: PreparePath, ...work: S
   ],
   [
     "an upsert whose row would not do",
-    "grouped",
+    "alone",
     ["INSERT INTO t(id, n) VALUES (?, NULL) ON CONFLICT(id) DO UPDATE SET a = 1", [1n]],
   ],
   [
     "an upsert that compares",
-    "grouped",
+    "alone",
     ["INSERT INTO w(k, b) VALUES (?, 'x') ON CONFLICT(k) DO UPDATE SET a = (excluded.k = 'key')", ["KEY"]],
   ],
   [
     "an upsert that may leave the row alone",
-    "grouped",
+    "alone",
     "INSERT INTO t(id, a) VALUES (1, 1) ON CONFLICT(id) DO UPDATE SET a = 5 WHERE t.a > 3",
   ],
   ["a delete", "planned", ["DELETE FROM t WHERE id = ? AND a < 5 RETURNING *", [1n]]],
   ["a delete of a child", "planned", "DELETE FROM c WHERE id = 1"],
   ["a delete of a parent", "alone", "DELETE FROM p WHERE id = 2"],
   ["two rows", "planned", "UPDATE t SET a = 5 WHERE id = 1", "UPDATE t SET a = 6 WHERE id = 2"],
-  ["one row twice", "grouped", "UPDATE t SET a = a + 1 WHERE id = 1", "UPDATE t SET a = a * 5 WHERE id = 1"],
-  [
-    "a look at what the branch changed",
-    "grouped",
-    "UPDATE t SET a = a + 1 WHERE id = 1",
-    "SELECT a FROM t WHERE id = 1",
-  ],
+  ["one row twice", "alone", "UPDATE t SET a = a + 1 WHERE id = 1", "UPDATE t SET a = a * 5 WHERE id = 1"],
+  ["a look at what the branch changed", "alone", "UPDATE t SET a = a + 1 WHERE id = 1", "SELECT a FROM t WHERE id = 1"],
   ["a change of what it looked at", "planned", "SELECT a FROM t WHERE id = 1", "UPDATE t SET a = a + 1 WHERE id = 1"],
-  ["an inserted row, changed", "grouped", "INSERT INTO t(id) VALUES (9)", "UPDATE t SET a = 1 WHERE id = 9"],
-  ["a deleted row, inserted", "grouped", "DELETE FROM t WHERE id = 1", "INSERT INTO t(id) VALUES (1)"],
+  ["an inserted row, changed", "alone", "INSERT INTO t(id) VALUES (9)", "UPDATE t SET a = 1 WHERE id = 9"],
+  ["a deleted row, inserted", "alone", "DELETE FROM t WHERE id = 1", "INSERT INTO t(id) VALUES (1)"],
   [
     "a look by another key than the one that was inserted",
-    "grouped",
+    "alone",
     "DELETE FROM named WHERE k = 'k'",
     "SELECT a FROM named WHERE k = 'k'",
   ],
@@ -214,7 +209,7 @@ test.each(statements.map(([rule, way, ...work]) => ({ rule, way, work })))("$way
     expect(
       wayOf(at, () => (answer = at.prepare(id(1), operations))),
       describeAnswer(answer),
-    ).toBe(expected.failed && way === "grouped" ? "alone" : way);
+    ).toBe(way);
     expect(["yes", "read-only"].includes(voteOf(answer)), describeAnswer(answer)).toBe(!expected.failed);
     if (!expected.failed) expect(resultsOf(answer).map(showResult)).toEqual(expected.results.map(showResult));
     if (voteOf(answer) === "yes") {
@@ -356,7 +351,7 @@ const turns: readonly (readonly [rule: string, ...branches: (readonly [vote: str
 ];
 
 const inTurns = turns.flatMap(([rule, ...branches]) =>
-  (["cheapest", "grouped", "alone"] as const).map((ways) => ({ rule, branches, ways })),
+  (["cheapest", "alone"] as const).map((ways) => ({ rule, branches, ways })),
 );
 
 test.each(inTurns)("in one turn, $ways way: $rule", ({ branches, ways }) => {
@@ -369,7 +364,6 @@ test.each(inTurns)("in one turn, $ways way: $rule", ({ branches, ways }) => {
   expect(at.commit(...promised.toReversed())).toEqual(promised.map(() => ({ kind: "applied", outcome: "ok" })));
   expect(at.rows("PRAGMA integrity_check")).toEqual([["ok"]]);
   expect(at.rows("PRAGMA foreign_key_check")).toEqual([]);
-  if (ways === "grouped") expect(at.resource.ways.grouped).toBeGreaterThan(0);
 });
 
 test("rows whose ids are one and the same as a number are two, also where one turn updates both", () => {

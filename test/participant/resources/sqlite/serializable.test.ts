@@ -214,7 +214,7 @@ function modelOf(shape: Shape): SqliteDatabase.Database | null {
 test.each([
   ["random", "cheapest"],
   ["plain", "cheapest"],
-  ["plain", "grouped"],
+  ["plain", "alone"],
   ["random", "alone"],
 ] as const)(
   "branches are as if they had run one after the other: %s schemas, %s way",

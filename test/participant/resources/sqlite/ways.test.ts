@@ -38,7 +38,6 @@ function bytesOf(answer: unknown): string {
 
 interface Counts {
   planned: number;
-  grouped: number;
   all: number;
 }
 
@@ -46,7 +45,7 @@ interface Counts {
 class Histories {
   private readonly dice: Dice;
   private readonly statementOf: () => RandomStatement;
-  private readonly benches: readonly [Bench, Bench, Bench];
+  private readonly benches: readonly [Bench, Bench];
   private readonly story: string[];
   /** Whether it is prepared. */
   private readonly open = new Map<string, boolean>();
@@ -55,7 +54,7 @@ class Histories {
   constructor(dice: Dice, { script }: Shape, statementOf: () => RandomStatement) {
     this.dice = dice;
     this.statementOf = statementOf;
-    this.benches = [new Bench(script, "alone"), new Bench(script, "grouped"), new Bench(script)];
+    this.benches = [new Bench(script, "alone"), new Bench(script)];
     this.story = [script];
   }
 
@@ -141,8 +140,7 @@ class Histories {
   }
 
   private each<T>(call: (bench: Bench) => T): T {
-    const [alone, grouped, cheapest] = this.benches.map(call);
-    expect(bytesOf(grouped), `${this.text}\ngrouped`).toBe(bytesOf(alone));
+    const [alone, cheapest] = this.benches.map(call);
     expect(bytesOf(cheapest), `${this.text}\ncheapest`).toBe(bytesOf(alone));
     return alone!;
   }
@@ -159,15 +157,13 @@ class Histories {
       }
     });
     expect(found[1], this.text).toEqual(found[0]);
-    expect(found[2], this.text).toEqual(found[0]);
   }
 
   /** Ways that were forbidden were not taken. */
   count(counts: Counts): void {
-    const [alone, grouped, cheapest] = this.benches.map(({ resource }) => resource.ways);
-    expect([alone!.planned, alone!.grouped, grouped!.planned]).toEqual([0, 0, 0]);
+    const [alone, cheapest] = this.benches.map(({ resource }) => resource.ways);
+    expect(alone!.planned).toBe(0);
     counts.planned += cheapest!.planned;
-    counts.grouped += grouped!.grouped;
     counts.all += alone!.alone;
   }
 }
@@ -176,7 +172,7 @@ test.each([
   ["random schemas", 0],
   ["plain schemas and statements on one row", 0.1],
 ] as const)("every way gives the same: %s", { timeout: 3_600_000 }, (what, least) => {
-  const counts: Counts = { planned: 0, grouped: 0, all: 0 };
+  const counts: Counts = { planned: 0, all: 0 };
   for (let seed = first; seed < first + runs; seed += 1) {
     const dice = new Dice(seed);
     const plain = what.startsWith("plain") ? plainShape(dice) : null;
@@ -196,5 +192,4 @@ test.each([
   }
   const enough = runs >= 12 ? least : 0;
   expect(counts.planned / counts.all, JSON.stringify(counts)).toBeGreaterThanOrEqual(enough);
-  expect(counts.grouped / counts.all, JSON.stringify(counts)).toBeGreaterThanOrEqual(enough);
 });

@@ -114,7 +114,7 @@ const cases: readonly Case[] = [
   },
 ];
 
-describe.each(["cheapest", "grouped", "alone"] as const)("%s", (ways) => {
+describe.each(["cheapest", "alone"] as const)("%s", (ways) => {
   test.each(cases)("nobody else mends a deferred key: $rule", ({ schema, breaks, mends, beside }) => {
     const at = open(schema, ways);
     expect(describeAnswer(at.work(id(1), 1, sql(breaks)))).toBe("ok");
