@@ -261,6 +261,7 @@ class Attempt {
       if (verb === "insert" && this.hasRowid(target) && result.rowsAffected > 0)
         this.lastInsertRowid = work.lastInsertRowid();
       this.touched.collect(replacesUnseen);
+      this.marks.noteInserts(capture);
       return result;
     } finally {
       const searches = [...triggers.searches, ...capture.searches];

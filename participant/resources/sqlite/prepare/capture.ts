@@ -46,6 +46,8 @@ export class Capture {
   writes: Write[] = [];
   /** The rows that may have been in the way of its INSERTs. */
   searches: Search[] = [];
+  /** By AUTOINCREMENT table, the highest id that its INSERTs have tried, if they may have left a row out. */
+  triedIds = new Map<string, bigint>();
   private taken: Taken[] = [];
   private readonly tables: readonly Captured[];
   private size = new BranchSize();
@@ -71,6 +73,7 @@ export class Capture {
       const searches = searchesOfInsert(captured.table, captured.table.rowid === null ? null : (key[0] ?? null), row);
       this.size.addSearches(searches.length);
       this.searches.push(...searches);
+      if (captured.table.autoincrement) raise(this.triedIds, captured.table.name, key[0] as bigint);
     });
     db.function("nemcon_watches_inserts", () => Number(this.watchesInserts));
     db.exec(this.tables.flatMap(triggersOf).join(";"));
@@ -88,6 +91,7 @@ export class Capture {
     this.watchesInserts = watchesInserts;
     this.writes = [];
     this.searches = [];
+    if (this.triedIds.size > 0) this.triedIds = new Map();
     this.taken = [];
   }
 
@@ -120,6 +124,10 @@ export class Capture {
         .map((key) => ({ table, key }));
     });
   }
+}
+
+export function raise(highest: Map<string, bigint>, table: string, id: bigint): void {
+  if (id > (highest.get(table) ?? 0n)) highest.set(table, id);
 }
 
 function rowIn(
