@@ -1,16 +1,37 @@
-/** Redos of version 8, as 0.21.0 wrote them: two searches in one table, prepared under `foreignKeys: off`. */
+/**
+ * Redos as releases wrote them. Version 8 of 0.21.0 has two searches in one table, prepared under `foreignKeys: off`.
+ * Version 9 of 0.21.1 has a replaced row, and a new one whose hidden rowid may move.
+ */
 
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { id, sql, voteOf } from "../participant/resources/sqlite/bench.ts";
 import { openBench } from "../participant/resources/sqlite/open-bench.ts";
 
+function fixtureOf(version: number) {
+  const text = readFileSync(new URL(`data/redo-${version}.json`, import.meta.url), "utf8");
+  return JSON.parse(text) as { schema: string; branches: { redo: string }[] };
+}
+
+const redosOf = (branches: readonly { redo: string }[]) =>
+  Object.fromEntries(branches.map(({ redo }, at) => [id(at + 1), Buffer.from(redo, "hex")]));
+
 test("branches whose stored locks clash, and whose rows have no parents, keep their locks and commit", () => {
-  const text = readFileSync(new URL("data/redo-8.json", import.meta.url), "utf8");
-  const { schema, branches } = JSON.parse(text) as { schema: string; branches: { redo: string }[] };
+  const { schema, branches } = fixtureOf(8);
   const bench = openBench(schema);
-  bench.restart(Object.fromEntries(branches.map(({ redo }, at) => [id(at + 1), Buffer.from(redo, "hex")])));
+  bench.restart(redosOf(branches));
   expect(voteOf(bench.prepare(id(3), sql("INSERT INTO t VALUES (3, NULL, 1)")))).toBe("CONFLICT");
   bench.commit(id(1), id(2));
   expect(bench.rows("SELECT up FROM t ORDER BY id")).toEqual([[8n], [9n]]);
+});
+
+test("a branch of version 9 moves its new row past another program's, and replaces a row in its index", () => {
+  const { schema, branches } = fixtureOf(9);
+  const bench = openBench(schema);
+  bench.outside("INSERT INTO page VALUES ('own', 'outside')");
+  bench.restart(redosOf(branches));
+  expect(bench.outsideRun("INSERT INTO page VALUES ('later', 'outside')", [])).toBeNull();
+  bench.commit(id(1));
+  expect(bench.rows("SELECT slug FROM page ORDER BY rowid").join()).toBe("home,news,own,later,about");
+  expect(bench.rows("SELECT slug FROM search ORDER BY slug").join()).toBe("about,home,later,news,own");
 });

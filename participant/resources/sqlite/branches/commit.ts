@@ -46,6 +46,7 @@ export class Commits {
     const looked = others.map((transaction) => {
       const branch = this.open.branchIn(["voting", "prepared"], transaction);
       const isSeen = branch.seenAt === now;
+      if (!isSeen) this.file.renumber(transaction, branch);
       const tried =
         isSeen && !firesIndexTriggers(schema, branch.changes) ? null : misfitOf(this.journal, rows, schema, branch);
       // An index may refuse a row only because the row was computed from stale reads.
@@ -126,6 +127,7 @@ export class Commits {
     if (unchecked.length === 0) return null;
     const damaged = new Map<TransactionId, string>();
     for (const { transaction, branch } of unchecked) {
+      if (branch.seenAt !== outside) this.file.renumber(transaction, branch);
       // After a page that can't be read SQLite lets a transaction write no more, and this one is the whole turn's.
       const damage = outsideMisfit(branch.unreadable) ?? applyChecked(this.journal, rows, schema, branch);
       if (damage === null) {

@@ -34,10 +34,11 @@ import type { PreparePath, SqliteResourceOptions } from "../options.ts";
 import { attempt, type BranchSoFar, type Done, type Failed } from "../prepare/attempt.ts";
 import { attemptWithSavepoints, hasSavepoints, passed } from "../prepare/savepoints.ts";
 import { locksOfFailure, obstacleBehind, obstacleOf, type Obstacle } from "../prepare/verdict.ts";
-import { newBranch, type SqliteBranch } from "../rows/branch.ts";
+import { newBranch, pinRowidsOf, type SqliteBranch } from "../rows/branch.ts";
 import { ownTableLock, type Lock } from "../rows/locks.ts";
 import { ReadSet } from "../rows/read-set.ts";
 import { locksOfUpdate, packRedo, packUpdate, unpackRedo, type KeyMark } from "../rows/redo.ts";
+import { newRowsOf } from "../rows/renumbering.ts";
 import type { Image, RowUpdate } from "../rows/rows.ts";
 import { failureOf } from "../statements/failure.ts";
 import type { FileWatch } from "./file-watch.ts";
@@ -147,7 +148,7 @@ export class Executor {
       this.open.lockTable.takeAnyway(transaction, redo.locks);
       assert(clashes === null, `two prepared branches hold one lock: ${transaction}: ${clashes?.detail}`);
       const made = { signatures: redo.signatures, rows: redo.rows, marks: redo.marks };
-      const { began, votedAtOnce, own, ignoresForeignKeys = false } = redo;
+      const { began, votedAtOnce, own, ignoresForeignKeys = false, mayRenumber = false } = redo;
       this.tables.order.voted(transaction, own, redo.rank);
       this.open.branches.set(transaction, {
         ...newBranch(),
@@ -155,6 +156,7 @@ export class Executor {
         began,
         votedAtOnce,
         ignoresForeignKeys,
+        mayRenumber,
         changes: made,
         made,
         own,
@@ -194,6 +196,8 @@ export class Executor {
     }
     branch.phase = "voting";
     branch.ignoresForeignKeys = this.options.foreignKeys === "off";
+    // The redo has this flag, and so its newer version, only if the branch has rows that could move.
+    branch.mayRenumber &&= newRowsOf(this.file.lastSchema, branch.changes).size > 0;
     if (branch.key !== null)
       branch.own = [...branch.own, usedKey(transaction, branch.key, Math.floor(this.tables.ageMs))];
     this.open.branches.set(transaction, branch);
@@ -258,7 +262,8 @@ export class Executor {
     const { changes, lastInsertRowid, lastChanges, brokenKey, seenAt } = branch;
     // Only putting earlier changes back shows whether another program has taken their unique values or parents since.
     const fits = brokenKey === null && (changes.rows.length === 0 || seenAt === this.open.checkedAt);
-    return { changes, lastInsertRowid, lastChanges, transaction, others: this.open, fits };
+    const pinRowids = (): void => pinRowidsOf(branch);
+    return { changes, lastInsertRowid, lastChanges, transaction, others: this.open, fits, pinRowids };
   }
 
   /** The way of a branch that is one update of one row (rows/updates.ts). @returns null: it has to take another one */

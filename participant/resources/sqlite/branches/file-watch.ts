@@ -8,9 +8,10 @@ import type { SqliteBranch } from "../rows/branch.ts";
 import { adaptToSchema, locksUnder } from "../rows/follow.ts";
 import { writeCountKey } from "../rows/guard-triggers.ts";
 import { differenceFrom } from "../rows/images.ts";
+import { rowLock, tableLock } from "../rows/locks.ts";
 import type { FileState } from "../rows/read-set.ts";
-import { Renumbering } from "../rows/renumbering.ts";
-import { Rows } from "../rows/rows.ts";
+import { moveBehindOthers, newRowsOf, Renumbering } from "../rows/renumbering.ts";
+import { rowKeyText, Rows } from "../rows/rows.ts";
 import { outsideCounter } from "../snapshot.ts";
 import { isUnreadable } from "../statements/failure.ts";
 import { readSchema, schemaVersion, type Schema } from "../statements/schema.ts";
@@ -44,6 +45,11 @@ export class FileWatch {
       this.followSchema(this.applying);
     }
     return this.applying;
+  }
+
+  /** The schema that the branches' changes fit, without a look at the file. */
+  get lastSchema(): Schema {
+    return (this.applying ?? this.forApply()).schema;
   }
 
   /** @param outside the present value of `outside` */
@@ -99,6 +105,7 @@ export class FileWatch {
     if (this.open.branches.size === 0) return;
     const { schema, rows } = this.forApply();
     for (const [transaction, branch] of Array.from(this.open.branches)) {
+      this.renumber(transaction, branch);
       const difference = this.difference(rows, schema, branch);
       if (branch.phase === "active" && branch.unreadable === null) {
         const change = difference ?? this.staleIn(branch, now);
@@ -114,9 +121,37 @@ export class FileWatch {
     }
   }
 
+  /** Gives the branch's new rows other hidden rowids where another program has taken theirs. */
+  renumber(transaction: TransactionId, branch: SqliteBranch): void {
+    if (!branch.mayRenumber) return;
+    const { schema, rows } = this.forApply();
+    const { highest, lockTable } = this.open;
+    for (const [table, added] of newRowsOf(schema, branch.changes)) {
+      const moved = moveBehindOthers(rows, table, added, highest.besides(null, table.id) ?? 0n);
+      if (moved.size === 0) continue;
+      const fresh = [...moved.values()];
+      const locks = fresh.flatMap((row) => [
+        rowLock(table.id, rowKeyText(table, row.key), "own"),
+        tableLock(table.id, "change", [{ table, row }]),
+      ]);
+      // Another branch has searched for those rowids. Only a prepared branch, which has to commit, overrules that.
+      const searchers = new Set(lockTable.clashes(transaction, locks).flatMap(({ holders }) => holders));
+      if (searchers.size > 0 && branch.phase !== "prepared") continue;
+      for (const searcher of searchers)
+        if (this.open.branches.get(searcher)?.phase === "active")
+          this.open.overtake(searcher, `A row of ${transaction} has taken a rowid that was searched. Begin again.`);
+      lockTable.takeAnyway(transaction, locks);
+      highest.take(transaction, { rows: fresh });
+      const changes = { ...branch.changes, rows: branch.changes.rows.map((row) => moved.get(row) ?? row) };
+      if (branch.made === branch.changes) branch.made = changes;
+      branch.changes = changes;
+      branch.wasRenumbered = true;
+    }
+  }
+
   /** @returns what the branch's work has relied on, and is no longer so; null: nothing */
-  staleIn({ isOutdated, reads }: SqliteBranch, outside: number): string | null {
-    return isOutdated ? "the schema was migrated" : (reads?.findChange(this.stateAt(outside)) ?? null);
+  staleIn({ isOutdated, reads, mayRenumber }: SqliteBranch, outside: number): string | null {
+    return isOutdated ? "the schema was migrated" : (reads?.findChange(this.stateAt(outside), mayRenumber) ?? null);
   }
 
   private difference(rows: Rows, schema: Schema, branch: SqliteBranch): string | null {

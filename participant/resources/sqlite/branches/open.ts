@@ -12,14 +12,7 @@ import { HighestInserts } from "../rows/highest.ts";
 import { type Lock, LockTable } from "../rows/locks.ts";
 import { unpackRedo } from "../rows/redo.ts";
 import { UpdateBranches } from "../rows/updates.ts";
-import { hasHiddenRowid } from "../rows/renumbering.ts";
-import type { Table } from "../statements/schema.ts";
 import { WriteTurns } from "./write-turns.ts";
-
-/** So many rows can other programs insert while a branch is open, before one of them takes its rowid. */
-const ROWID_GAP = 1_024n;
-/** A small table keeps the rowids of a plain connection, which applications' tests compare. */
-const GAPLESS_ROWIDS = 100n;
 
 export class OpenBranches implements Others {
   /** null: writes from outside are only detected. */
@@ -102,12 +95,6 @@ export class OpenBranches implements Others {
 
   highestInsert(self: TransactionId, table: string): bigint | null {
     return this.highest.besides(self, table);
-  }
-
-  /** Beside a declared primary key nobody relies on the rowid, and another program's next insert would take the same one. */
-  rowidGap(table: Table, largest: bigint): bigint {
-    if (largest < GAPLESS_ROWIDS) return 0n;
-    return hasHiddenRowid(table) && this.guards?.hasOutsideWriter(table.id) === true ? ROWID_GAP : 0n;
   }
 
   branchIn(phases: readonly SqliteBranch["phase"][], transaction: TransactionId): SqliteBranch {

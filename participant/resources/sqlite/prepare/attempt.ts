@@ -18,11 +18,10 @@ import type { Analysis } from "../statements/reads.ts";
 import { type ColumnReader, searchesOf } from "../statements/searches.ts";
 import type { Statement } from "../statements/statement.ts";
 import { callFunction } from "./call-function.ts";
-import type { Table } from "../statements/schema.ts";
 import type { WorkConnection } from "./connection.ts";
 import { EarlierRows } from "./earlier-rows.ts";
 import { Marks } from "./marks.ts";
-import { nativeResultOf, run } from "./run.ts";
+import { nativeResultOf, revealsRowids, run } from "./run.ts";
 import { TouchedRows } from "./touched-rows.ts";
 
 export interface Done {
@@ -62,8 +61,6 @@ export interface Others {
   reservedBy(self: TransactionId, table: string): bigint;
   /** The largest rowid that one of them inserts into the table; null where there is none. */
   highestInsert(self: TransactionId, table: string): bigint | null;
-  /** How many rowids an automatic one leaves free below it, for the inserts of other programs. */
-  rowidGap(table: Table, largest: bigint): bigint;
 }
 
 /** What a branch brings along. */
@@ -75,6 +72,8 @@ export interface BranchSoFar {
   readonly others: Others;
   /** Whether its changes are known to break no key. Otherwise all of them are put back and checked. */
   readonly fits: boolean;
+  /** Called before a statement that can reveal the rowids of its new rows. @throws Refusal if they have changed */
+  readonly pinRowids: () => void;
 }
 
 /** After so many runs that have missed a row, a call gets all rows. */
@@ -137,7 +136,6 @@ class Attempt {
     this.lastChanges = before.lastChanges;
     this.lastInsertRowid = before.lastInsertRowid;
     work.highestInsert = (table) => before.others.highestInsert(before.transaction, table);
-    work.rowidGap = (table, largest) => before.others.rowidGap(table, largest);
   }
 
   /** @param wanted earlier rows that are put back first */
@@ -193,6 +191,7 @@ class Attempt {
     const bound = bind(operation, statement.tokens);
     const analysis = analyst.analyse(operation.statement, statement);
     if (operation.forUpdate === true) this.isForUpdate = true;
+    if (revealsRowids(operation, analysis)) this.before.pinRowids();
     this.analyses.add(analysis);
     this.lock(this.search(statement, analysis, bound), operation.forUpdate);
     this.restoreState(statement, analysis);

@@ -5,7 +5,7 @@ import type Database from "better-sqlite3";
 import { WriteLock } from "../../../../runtime/write-turns/index.ts";
 import { Rows } from "../rows/rows.ts";
 import { Analyst, type AnalystOptions } from "../statements/reads.ts";
-import { firesInBranches, type Schema, schemaVersion, type Table } from "../statements/schema.ts";
+import { firesInBranches, type Schema, schemaVersion } from "../statements/schema.ts";
 import { addBareTables } from "./bare-tables.ts";
 import { Capture } from "./capture.ts";
 import { UserTriggers } from "./user-triggers.ts";
@@ -38,7 +38,6 @@ export class WorkConnection {
   version: number | null = null;
   /** Gives the largest rowid that other branches than the running one insert into a table. */
   highestInsert: (table: string) => bigint | null = () => null;
-  rowidGap: (table: Table, largest: bigint) => bigint = () => 0n;
   /** Those of the analyst, which only compile, and `db`. */
   private readonly connections: Database.Database[] = [];
   private readonly withGuards: Set<Database.Database>;
@@ -70,22 +69,16 @@ export class WorkConnection {
     }
   }
 
-  /** Whether SQLite's own choice of a rowid could meet another branch's, or another program's next one. */
+  /** Whether SQLite's own choice of a rowid could meet another branch's. */
   choosesRowids(table: string): boolean {
-    return this.highestInsert(table) !== null || this.gapIn(table, LAST_ROWID) > 0n;
-  }
-
-  private gapIn(id: string, largest: bigint): bigint {
-    const table = this.schema.tables.get(id);
-    return table === undefined ? 0n : this.rowidGap(table, largest);
+    return this.highestInsert(table) !== null;
   }
 
   /** @returns null: SQLite's own choice will do */
   private rowidAfter(table: string, largest: bigint | null): bigint | null {
     const own = largest ?? 0n;
     const taken = this.highestInsert(table) ?? own;
-    const passed = (taken > own ? taken : own) + this.gapIn(table, own);
-    return passed > own && passed < LAST_ROWID ? passed + 1n : null;
+    return taken > own && taken < LAST_ROWID ? taken + 1n : null;
   }
 
   private connect(foreignKeys: "on" | "off"): Database.Database {

@@ -35,8 +35,8 @@ import { type Operand, valueOf } from "../statements/comparisons.ts";
 import { conditionOn, type Search } from "../statements/conditions.ts";
 import { type Point, pointOf } from "../statements/point.ts";
 import { parseSavepoint } from "../statements/savepoint.ts";
-import { nativeResultOf } from "./run.ts";
-import { bindings, type ResultColumns } from "../statements/reads.ts";
+import { nativeResultOf, revealsRowids } from "./run.ts";
+import { type Analysis, bindings } from "../statements/reads.ts";
 import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
 import type { ForeignKey, Schema, Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
@@ -50,7 +50,7 @@ interface Ready {
   readonly plan: Plan;
   readonly prepared: Prepared;
   readonly columns: readonly string[];
-  readonly described: ResultColumns;
+  readonly analysis: Analysis;
   /** How it updates one row by its rowid, and no key of it; null: it does more, or something else. */
   readonly update: UpdateByRowid | null;
 }
@@ -180,9 +180,8 @@ export class Planner {
     const plan = planOf(statement, analysis, schema, analyst.pattern(statement));
     if (plan === null) return null;
     const prepared = this.rows.prepare(plan.kind === "select" ? text : plan.sql);
-    const described = analysis.columns;
-    const columns = described.map(({ name }) => name);
-    return { statement, plan, prepared, columns, described, update: updateByRowid(plan) };
+    const columns = analysis.columns.map(({ name }) => name);
+    return { statement, plan, prepared, columns, analysis, update: updateByRowid(plan) };
   }
 }
 
@@ -234,6 +233,7 @@ class PlannedAttempt {
       if (operation.forUpdate === true) isForUpdate = true;
       const known = this.planner.find(operation);
       if (known === null) return null;
+      if (revealsRowids(operation, known.analysis)) this.before.pinRowids();
       const first = this.looked.length;
       const result = this.operate(known, bind(operation, known.statement.tokens));
       if (operation.forUpdate === true && known.plan.kind !== "insert")
@@ -252,7 +252,7 @@ class PlannedAttempt {
       this.results.push(
         operation.native === undefined
           ? result
-          : nativeResultOf(operation, result, known.described, this.lastInsertRowid),
+          : nativeResultOf(operation, result, known.analysis.columns, this.lastInsertRowid),
       );
       if (known.statement.verb !== "select") lastChanges = result.rowsAffected;
     }
@@ -371,10 +371,9 @@ class PlannedAttempt {
     if (changed?.hasDeleted === true) throw beyond;
     pass(changed?.highest ?? null);
     const last = typeof highest === "bigint" ? highest : 0n;
-    const passed = last + others.rowidGap(table, last);
     // Past the last one SQLite draws at random.
-    if (passed >= 2n ** 63n - 1n) throw beyond;
-    return passed + 1n;
+    if (last >= 2n ** 63n - 1n) throw beyond;
+    return last + 1n;
   }
 
   /** @throws beyond where another row has one of its unique values, or may have it within this branch */

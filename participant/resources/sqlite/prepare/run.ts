@@ -39,6 +39,11 @@ export function run(
   return { rowsAffected, columns, rows };
 }
 
+/** Whether the caller can learn a hidden rowid from the statement. better-sqlite3 reports that of an INSERT without rows. */
+export function revealsRowids({ native }: SqlOperation, analysis: Analysis): boolean {
+  return analysis.namesRowids || (native !== undefined && analysis.insertsHiddenRowid && analysis.columns.length === 0);
+}
+
 /** Adds what better-sqlite3 reports of a statement that has just run. @throws Refusal */
 export function nativeResultOf(
   { native }: SqlOperation,

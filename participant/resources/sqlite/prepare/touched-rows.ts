@@ -83,7 +83,9 @@ export class TouchedRows {
       if (own !== undefined) gone.add(own);
       // The earlier change of the row is counted already.
       this.size.add(bytesOfChange(table, row) - (own === undefined ? 0 : bytesOfChange(table, own)));
-      changed.push(row);
+      const hasSuccessor = table.indexing !== null && row.before !== null && row.after !== null;
+      const isReplaced = hasSuccessor && (own?.isReplaced === true || touched.steps.some(isArrival));
+      changed.push(isReplaced ? { ...row, isReplaced } : row);
     }
     const foreign = checkForeignKeys(rows, schema, checked);
     for (const lock of foreign.locks) locks.push(lock);
@@ -99,12 +101,16 @@ export class TouchedRows {
 
   /** The locks of a change cover its first and last keys. Keys that the row had in between were searched too. */
   private passingSearches({ table, steps }: Touched, { before, after }: TouchedRow): Search[] {
-    const isReplaced =
-      this.hasReplaced && before !== null && steps.some((step) => step.before === null || step.keys.length > 1);
+    const isReplaced = this.hasReplaced && before !== null && steps.some(isArrival);
     const isLost = this.hasReplaced && after === null && steps.length > 0;
     if (steps.length < 2 && !isReplaced && !isLost) return [];
     const all = isReplaced ? [{ before, after: null }, ...steps] : steps;
     const searches = all.map((step) => searchesOfStep(this.work.schema, table, step)).filter((each) => each.length > 0);
     return searches.length > 1 || isLost || after === null ? searches.flat() : [];
   }
+}
+
+/** Whether the write has given a key to a row that did not have it. */
+function isArrival({ before, keys }: Write): boolean {
+  return before === null || keys.length > 1;
 }

@@ -1,6 +1,7 @@
 /** One branch in memory: what it would change, its locks by name of its transaction. */
 
 import type { TransactionId } from "../../../../protocols/index.ts";
+import { Refusal } from "../../../sql/refusal.ts";
 import type { BranchKey, TableChange } from "../../../tables/index.ts";
 import type { HeldKey } from "./held.ts";
 import type { ReadSet } from "./read-set.ts";
@@ -49,6 +50,9 @@ export interface SqliteBranch {
   isFollowing: boolean;
   /** A migration has run before its vote, so its rows have missed the new triggers, CHECKs and backfills. */
   isOutdated: boolean;
+  /** Its new rows get other hidden rowids if another program takes theirs. false: a statement may have revealed them. */
+  mayRenumber: boolean;
+  wasRenumbered: boolean;
   lastInsertRowid: bigint;
   /** How many rows its last INSERT, UPDATE or DELETE changed; null: it has run none. */
   lastChanges: number | null;
@@ -62,6 +66,13 @@ export interface SqliteBranch {
   outsideWrite: string | null;
   /** Its rows lie on a page that can't be read, for people; null: none that was noticed. */
   unreadable: string | null;
+}
+
+/** The branch's new rows keep their rowids from now on. @throws Refusal if they have moved already */
+export function pinRowidsOf(branch: SqliteBranch): void {
+  if (branch.wasRenumbered)
+    throw new Refusal("CONFLICT", "Someone outside nemcon has taken the rowid of a new row. Begin again.");
+  branch.mayRenumber = false;
 }
 
 export function newBranch(): SqliteBranch {
@@ -81,6 +92,8 @@ export function newBranch(): SqliteBranch {
     held: null,
     isFollowing: false,
     isOutdated: false,
+    mayRenumber: true,
+    wasRenumbered: false,
     lastInsertRowid: 0n,
     lastChanges: null,
     ignoresForeignKeys: false,

@@ -14,6 +14,8 @@ import { PRESENT } from "./read-set.ts";
 
 export interface ChangedRow extends TouchedRow {
   readonly key: RowKey;
+  /** As in RowChange. */
+  readonly isReplaced?: boolean;
   /** Its row's lock, among those given to `effectOf`: made stronger rather than doubled. */
   readonly looked?: { mode: Lock["mode"] };
 }
@@ -38,7 +40,8 @@ export function effectOf(changes: readonly ChangedRow[], locks: Lock[]): Footpri
     const before = change.before === null ? null : imageOf(table, change.before);
     const after = change.after === null ? null : imageOf(table, change.after);
     if (!isSameImage(before, after)) {
-      const row = { table: table.id, key, before, after };
+      const images = { table: table.id, key, before, after };
+      const row: RowChange = change.isReplaced === true ? { ...images, isReplaced: true } : images;
       rows.push(row);
       if (signatures === NONE) signatures = signatureOf(table);
       else if (!signatures.has(table.id)) signatures = new Map([...signatures, [table.id, table.signature]]);

@@ -7,7 +7,7 @@
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { SqliteBranch } from "./branch.ts";
-import { countingSql, hasHeld, installGuards, withFile, writeCountKey } from "./guard-triggers.ts";
+import { countingSql, hasHeld, installGuards, withFile } from "./guard-triggers.ts";
 import { HeldKeys, valuesHeld } from "./held.ts";
 import { subjectOf, type Lock, type LockTable } from "./locks.ts";
 import { unpackRedo } from "./redo.ts";
@@ -33,7 +33,6 @@ export class Guards {
   /** Tables that statements have reached since, each with the file's count of outside commits at that time. */
   private readonly missing = new Map<string, number>();
   private readonly outside: () => number;
-  private writeCount: Database.Statement<[string]> | undefined;
 
   constructor(options: GuardOptions, journal: Database.Database) {
     this.held = new HeldKeys(journal);
@@ -60,12 +59,6 @@ export class Guards {
   /** Whether the table's count has all outside writes since a branch first reached it, if the triggers are current. */
   counts(table: string): boolean {
     return this.installed?.tables.has(table) === true || this.missing.get(table) === this.outside();
-  }
-
-  /** Whether another program has written to the table since a branch first reached it. */
-  hasOutsideWriter(table: string): boolean {
-    this.writeCount ??= this.journal.prepare("SELECT 1 FROM main.nemcon_meta WHERE key = ?");
-    return this.writeCount.get(writeCountKey(table)) !== undefined;
   }
 
   /** The next `install` gives these tables their triggers. */
@@ -105,7 +98,7 @@ export class Guards {
   /** Refuses writes to what the branch changes from the next `write` on, until `release`. */
   hold(branch: SqliteBranch, schema: Schema, locks: readonly Lock[]): void {
     this.release(branch);
-    branch.held = this.held.take(branch.changes, schema);
+    branch.held = this.held.take(branch.changes, schema, branch.mayRenumber);
     if (branch.held === null && locks.some((lock) => subjectOf(lock) !== null)) branch.held = this.held.takeReads();
   }
 
@@ -113,7 +106,7 @@ export class Guards {
     this.release(branch);
     const { table, key, redo } = branch;
     const isRowAll = valuesHeld(table).length === 0;
-    branch.held = isRowAll ? this.held.takeRow(table, key) : this.held.take(unpackRedo(redo), schema);
+    branch.held = isRowAll ? this.held.takeRow(table, key) : this.held.take(unpackRedo(redo), schema, false);
   }
 
   release(branch: Pick<SqliteBranch, "held"> | undefined): void {

@@ -8,7 +8,14 @@ import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { isSame, textOf } from "./keys.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import type { Image, RowKey } from "./rows.ts";
-import { columnAt, type ForeignKey, type Schema, type Table, type UniqueIndex } from "../statements/schema.ts";
+import {
+  columnAt,
+  type ForeignKey,
+  hasHiddenRowid,
+  type Schema,
+  type Table,
+  type UniqueIndex,
+} from "../statements/schema.ts";
 
 /** Rows by their key. */
 export function rowSpace(table: Table): string {
@@ -100,9 +107,9 @@ function holdsIn(table: Table): Holds {
 
 type Take = (space: string, key: string) => void;
 
-function takeRow(table: Table, { key, before, after }: RowChange, take: Take): void {
+function takeRow(table: Table, { key, before, after }: RowChange, mayRenumber: boolean, take: Take): void {
   const { rows, values, needed, leaving } = holdsIn(table);
-  take(rows, keyOf(key));
+  if (!mayRenumber || before !== null || !hasHiddenRowid(table)) take(rows, keyOf(key));
   // Old values too: a row that REPLACE removes in favour of another one sets off no trigger.
   for (const { space, at } of values) {
     takeValues(space, at, before, null, take);
@@ -157,14 +164,15 @@ export class HeldKeys {
     this.db = db;
   }
 
-  take(changes: Changes, schema: Schema): HeldKey | null {
+  /** @param mayRenumber the hidden rowids of new rows are not held */
+  take(changes: Changes, schema: Schema, mayRenumber: boolean): HeldKey | null {
     let held: HeldKey | null = null;
     const take: Take = (space, key) => {
       held = this.add(space, key, held);
     };
     for (const row of changes.rows) {
       const table = schema.tables.get(row.table);
-      if (table !== undefined) takeRow(table, row, take);
+      if (table !== undefined) takeRow(table, row, mayRenumber, take);
     }
     return held;
   }

@@ -33,12 +33,12 @@ export class HighestInserts {
     }
   }
 
-  /** The highest of branches other than the one given; null where there is none. */
-  besides(self: TransactionId, table: string): bigint | null {
+  /** The highest of branches other than the one given, if one is given; null where there is none. */
+  besides(self: TransactionId | null, table: string): bigint | null {
     const inserts = this.tables.get(table);
     if (inserts === undefined) return null;
     inserts.top ??= highestOf(inserts.rowids, null);
-    return inserts.rowids.get(self) === inserts.top ? highestOf(inserts.rowids, self) : inserts.top;
+    return self !== null && inserts.rowids.get(self) === inserts.top ? highestOf(inserts.rowids, self) : inserts.top;
   }
 }
 

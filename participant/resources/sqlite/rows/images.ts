@@ -35,7 +35,7 @@ export function writeImages(
   for (const changes of branches) {
     const moved: RowChange[] = [];
     for (const change of changes.rows) {
-      const update = updateOf(tableOf(schema, change), change);
+      const update = isUpdate(change) ? updateOf(tableOf(schema, change), change) : null;
       if (update === null) moved.push(change);
       else inPlace.push(update);
     }
@@ -43,6 +43,13 @@ export function writeImages(
   }
   for (const alike of grouped(inPlace)) rows.update(alike);
   return written + inPlace.length;
+}
+
+/** A change of a row that stays. */
+type Update = RowChange & { readonly before: Image; readonly after: Image };
+
+export function isUpdate(change: RowChange): change is Update {
+  return change.before !== null && change.after !== null && change.isReplaced !== true;
 }
 
 /** Updates of the same columns of a table are written together. */
@@ -69,8 +76,8 @@ function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonl
   const updated = new Set<RowChange>();
   let written = old.length;
   // Deletes come first, since they free unique values.
-  for (const change of old.toSorted((a, b) => Number(a.after !== null) - Number(b.after !== null)))
-    if (tryUpdate(rows, tableOf(schema, change), change)) updated.add(change);
+  for (const change of old.toSorted((a, b) => Number(isUpdate(a)) - Number(isUpdate(b))))
+    if (isUpdate(change) && tryUpdate(rows, tableOf(schema, change), change)) updated.add(change);
     else rows.delete(tableOf(schema, change), change.key);
   for (const change of moved) {
     if (change.after === null || updated.has(change)) continue;
@@ -82,9 +89,9 @@ function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonl
 }
 
 /** A search index should see an update as an update. @returns false: the row has to be deleted and inserted */
-function tryUpdate(rows: Rows, table: Table, { key, before, after }: RowChange): boolean {
+function tryUpdate(rows: Rows, table: Table, { key, before, after }: Update): boolean {
   const { indexing, stored } = table;
-  if (indexing === null || before === null || after === null) return false;
+  if (indexing === null) return false;
   const columns = changedAt(before, after);
   if (columns.length === 0 || indexing.unfollowed.some((at) => columns.includes(stored.indexOf(at)))) return false;
   try {
@@ -113,8 +120,8 @@ export function counted(rows: Rows, schema: Schema, write: () => number): void {
 }
 
 /** An update of columns that no unique key holds: no other row can be in its way. null: it is more than that. */
-function updateOf(table: Table, { key, before, after }: RowChange): RowUpdate | null {
-  if (before === null || after === null || before.length !== after.length) return null;
+function updateOf(table: Table, { key, before, after }: Update): RowUpdate | null {
+  if (before.length !== after.length) return null;
   const fixed = fixedColumns(table);
   if (fixed === null) return null;
   const columns = changedAt(before, after);

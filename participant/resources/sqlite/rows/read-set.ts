@@ -8,7 +8,7 @@ import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { isUncomputable, isUnreadable } from "../statements/failure.ts";
 import { isParentIndex } from "../statements/parent-keys.ts";
-import type { Collation, Schema, Table } from "../statements/schema.ts";
+import { type Collation, hasHiddenRowid, type Schema, type Table } from "../statements/schema.ts";
 import { isSameImage } from "./images.ts";
 import { valuesOfKeys } from "./keys.ts";
 import { describe, subjectOf, type Lock } from "./locks.ts";
@@ -31,6 +31,8 @@ interface Lookup {
   readonly key: string;
   /** null: no row has the key. */
   readonly found: readonly SqlValue[] | null;
+  /** It has found a hidden rowid free. */
+  readonly isFreeRowid?: boolean;
 }
 
 interface TableReads {
@@ -60,19 +62,26 @@ export class ReadSet {
       if (reads.isScanned || reads.lookups.has(lock.resource)) continue;
       const lookup = subject.key === null ? null : lookUp(file.rows, queryOf(table, index), subject.key, lock.found);
       if (lookup === null) reads.isScanned = true;
+      else if (lookup.found === null && subject.index === null && hasHiddenRowid(table))
+        reads.lookups.set(lock.resource, { ...lookup, isFreeRowid: true });
       else reads.lookups.set(lock.resource, lookup);
     }
   }
 
-  /** @returns the first read that no longer holds, in words; null: all hold */
-  findChange(file: FileState): string | null {
+  /**
+   * @param mayRenumber no statement has relied on which hidden rowids are free
+   * @returns the first read that no longer holds, in words; null: all hold
+   */
+  findChange(file: FileState, mayRenumber: boolean): string | null {
     for (const [table, reads] of this.tables) {
       const version = file.versionOf(table);
       if (version === reads.version) continue;
       if (reads.isScanned) return `the table ${table}, which was read as a whole, may have changed`;
-      for (const [resource, { sql, key, found }] of reads.lookups) {
+      for (const [resource, { sql, key, found, isFreeRowid }] of reads.lookups) {
         const again = lookUp(file.rows, sql, key);
-        if (again === null || !isSameImage(again.found, found)) return `${describe(resource)} was changed`;
+        if (again !== null && isSameImage(again.found, found)) continue;
+        if (!mayRenumber || isFreeRowid !== true) return `${describe(resource)} was changed`;
+        reads.lookups.delete(resource);
       }
       reads.version = version;
     }

@@ -16,6 +16,8 @@ export interface RowChange {
   readonly before: Image | null;
   /** null: the row is gone. */
   readonly after: Image | null;
+  /** Another row has taken the key, so a search index has to see a delete and an insert. Set only in indexed tables. */
+  readonly isReplaced?: true;
 }
 
 /** What a branch would change. */
@@ -33,6 +35,8 @@ export interface VoteTurn {
   readonly votedAtOnce: boolean;
   /** The branch has voted under `foreignKeys: off`. */
   readonly ignoresForeignKeys?: boolean;
+  /** Its new rows may get other hidden rowids (renumbering.ts). */
+  readonly mayRenumber?: boolean;
 }
 
 export interface Redo extends Changes, VoteTurn {
@@ -51,18 +55,20 @@ export interface KeyMark {
 
 export const noChanges: Changes = { signatures: new Map(), rows: [], marks: new Map() };
 
-/** A redo has the newer version only if it needs that, so that an earlier release can finish all other branches. */
+/** A redo has a newer version only if it needs that, so that an earlier release can finish all other branches. */
 const PLAIN_VERSION = 7;
-const VERSION = 8;
+const FLAGGED_VERSION = 8;
+/** It has a replaced row, or the flag `mayRenumber`. */
+const VERSION = 9;
 
 /**
  * The flags of a redo. ofUpdate: no locks are listed; it has those of its only row, and of its idempotency key. widened: a
  * table lock is listed without its slices, so that it may clash with another prepared branch's.
  */
-const flags = { votedAtOnce: 1, ofUpdate: 2, ignoresForeignKeys: 4, widened: 8 } as const;
+const flags = { votedAtOnce: 1, ofUpdate: 2, ignoresForeignKeys: 4, widened: 8, mayRenumber: 16 } as const;
 
 /** How a row is packed: of an update, the columns that differ. */
-const shape = { none: 0, insert: 1, delete: 2, whole: 3, update: 4 } as const;
+const shape = { none: 0, insert: 1, delete: 2, whole: 3, update: 4, replaced: 5 } as const;
 
 function writeValues(out: Writer, values: readonly SqlValue[]): void {
   out.varint(values.length);
@@ -73,15 +79,15 @@ function readValues(from: Reader): SqlValue[] {
   return from.list(() => readValue(from));
 }
 
-function writeImages(out: Writer, { before, after }: RowChange): void {
+function writeImages(out: Writer, { before, after, isReplaced }: RowChange): void {
   if (before === null || after === null) {
     out.byte(before !== null ? shape.delete : after !== null ? shape.insert : shape.none);
     const image = before ?? after;
     if (image !== null) writeValues(out, image);
     return;
   }
-  if (before.length !== after.length) {
-    out.byte(shape.whole);
+  if (isReplaced === true || before.length !== after.length) {
+    out.byte(isReplaced === true ? shape.replaced : shape.whole);
     writeValues(out, before);
     writeValues(out, after);
     return;
@@ -100,7 +106,7 @@ function writeLock({ mode, resource }: Lock): void {
   out.byte(modes.indexOf(mode)).text(resource);
 }
 
-function readImages(from: Reader): Pick<RowChange, "before" | "after"> {
+function readImages(from: Reader): Pick<RowChange, "before" | "after" | "isReplaced"> {
   const kind = from.byte();
   switch (kind) {
     case shape.none:
@@ -111,6 +117,8 @@ function readImages(from: Reader): Pick<RowChange, "before" | "after"> {
       return { before: readValues(from), after: null };
     case shape.whole:
       return { before: readValues(from), after: readValues(from) };
+    case shape.replaced:
+      return { before: readValues(from), after: readValues(from), isReplaced: true };
     case shape.update: {
       const before = readValues(from);
       const after = [...before];
@@ -148,7 +156,9 @@ export function packRedo(
   own: readonly TableChange[] = [],
   rank = 0,
 ): Buffer {
-  writeHead(vote, locks.some(({ mode, slices }) => mode === "read" && slices !== undefined) ? flags.widened : 0);
+  const isWidened = locks.some(({ mode, slices }) => mode === "read" && slices !== undefined);
+  const hasReplaced = changes.rows.some(({ isReplaced }) => isReplaced);
+  writeHead(vote, isWidened ? flags.widened : 0, hasReplaced);
   const tables = changes.signatures.size > 1 ? [...changes.signatures.keys()] : null;
   out.varint(changes.signatures.size);
   changes.signatures.forEach(writeSignature);
@@ -167,12 +177,16 @@ export function packRedo(
   return out.take();
 }
 
-function writeHead({ began, votedAtOnce, ignoresForeignKeys = false }: VoteTurn, more: number): void {
-  const flagged = more + (votedAtOnce ? flags.votedAtOnce : 0) + (ignoresForeignKeys ? flags.ignoresForeignKeys : 0);
+function writeHead(vote: VoteTurn, more: number, hasReplaced = false): void {
+  let flagged = more;
+  if (vote.votedAtOnce) flagged += flags.votedAtOnce;
+  if (vote.ignoresForeignKeys === true) flagged += flags.ignoresForeignKeys;
+  if (vote.mayRenumber === true) flagged += flags.mayRenumber;
+  const earlier = flagged < flags.ignoresForeignKeys ? PLAIN_VERSION : FLAGGED_VERSION;
   out.clear();
   out
-    .byte(flagged < flags.ignoresForeignKeys ? PLAIN_VERSION : VERSION)
-    .varint(began)
+    .byte(hasReplaced || vote.mayRenumber === true ? VERSION : earlier)
+    .varint(vote.began)
     .byte(flagged);
 }
 
@@ -232,8 +246,18 @@ export function unpackRedo(bytes: Uint8Array): Redo {
   const isUpdate = (flagged & flags.ofUpdate) !== 0 && row !== undefined;
   const locks = isUpdate ? [...locksOfUpdate(row.table, row.key), ...own.flatMap(locksOfKey)] : listed;
   const votedAtOnce = (flagged & flags.votedAtOnce) !== 0;
-  const redo = { began, votedAtOnce, signatures, rows, marks, locks, own, rank };
-  return (flagged & flags.ignoresForeignKeys) === 0 ? redo : { ...redo, ignoresForeignKeys: true };
+  return {
+    began,
+    votedAtOnce,
+    signatures,
+    rows,
+    marks,
+    locks,
+    own,
+    rank,
+    ...((flagged & flags.ignoresForeignKeys) === 0 ? {} : { ignoresForeignKeys: true }),
+    ...((flagged & flags.mayRenumber) === 0 ? {} : { mayRenumber: true }),
+  };
 }
 
 function locksOfKey(change: TableChange): Lock[] {

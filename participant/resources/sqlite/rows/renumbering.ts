@@ -1,11 +1,12 @@
 /**
- * A copy of a table gives its rows other rowids, unless the rowid is the primary key. Prepared branches name rows by rowid,
- * so after a change of the schema their rows are found again by the declared primary key.
+ * Branches name rows by rowid, also where that is hidden beside a declared primary key. A copy of such a table gives its rows
+ * other rowids, so after a change of the schema the rows of prepared branches are found again by the primary key. And
+ * another program's INSERT takes the same rowid as a branch's, so the branch's new rows move on.
  */
 
 import { quoteName } from "../../../sql/tokens.ts";
 import { isUncomputable, isUnreadable } from "../statements/failure.ts";
-import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
+import { hasHiddenRowid, type Schema, type Table, type UniqueIndex } from "../statements/schema.ts";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { stepTo } from "./follow.ts";
 import { keyOf, valuesOfKeys } from "./keys.ts";
@@ -15,9 +16,38 @@ import type { Rows } from "./rows.ts";
 
 const LAST_ROWID = 2n ** 63n - 1n;
 
-/** Whether the table has a rowid beside its declared primary key. */
-export function hasHiddenRowid({ rowid, rowidColumn, primaryCollations }: Table): boolean {
-  return rowid !== null && rowidColumn === null && primaryCollations.length > 0;
+/** A branch's new rows in tables with hidden rowids, by table. */
+export function newRowsOf(schema: Schema, { signatures, rows }: Changes): Map<Table, RowChange[]> {
+  const byTable = new Map<Table, RowChange[]>();
+  for (const id of signatures.keys()) {
+    const table = schema.tables.get(id);
+    if (table === undefined || !hasHiddenRowid(table)) continue;
+    const own = rows.filter((row) => row.table === id && row.before === null);
+    if (own.length > 0) byTable.set(table, own);
+  }
+  return byTable;
+}
+
+/**
+ * Moves new rows behind all others if another program has taken one of their rowids. They keep their order.
+ *
+ * @param highestInsert the largest rowid that an open branch inserts into the table
+ * @returns each moved row by the row as it was
+ */
+export function moveBehindOthers(
+  rows: Rows,
+  table: Table,
+  added: readonly RowChange[],
+  highestInsert: bigint,
+): Map<RowChange, RowChange> {
+  const rowid = quoteName(table.rowid ?? "");
+  const last = selectRowid(rows, table, `ORDER BY ${rowid} DESC`, []);
+  const isTaken = ({ key }: RowChange): boolean =>
+    last !== null && (key[0] as bigint) <= last && selectRowid(rows, table, `WHERE ${rowid} = ?`, key) !== null;
+  const first = (last !== null && last > highestInsert ? last : highestInsert) + 1n;
+  if (!added.some(isTaken) || first + BigInt(added.length) > LAST_ROWID) return new Map();
+  const ordered = added.toSorted((a, b) => Number((a.key[0] as bigint) - (b.key[0] as bigint)));
+  return new Map(ordered.map((row, at) => [row, { ...row, key: [first + BigInt(at)] }]));
 }
 
 /** Lasts for one look at a new schema. */
@@ -85,8 +115,8 @@ export class Renumbering {
     }
     // A new row moves only if its rowid is taken.
     const rowid = quoteName(table.rowid ?? "");
-    if (this.select(table, `WHERE ${rowid} = ?`, key) === null) return null;
-    this.reserve(table.id, this.select(table, `ORDER BY ${rowid} DESC`, []));
+    if (selectRowid(this.rows, table, `WHERE ${rowid} = ?`, key) === null) return null;
+    this.reserve(table.id, selectRowid(this.rows, table, `ORDER BY ${rowid} DESC`, []));
     const next = (this.highest.get(table.id) ?? 0n) + 1n;
     if (next > LAST_ROWID) return null;
     this.reserve(table.id, next);
@@ -105,18 +135,18 @@ export class Renumbering {
     const terms = columns.map(
       (at, part) => `${quoteName(table.columns[at]?.name ?? "")} = ? COLLATE ${collations[part]}`,
     );
-    return this.select(table, `WHERE ${terms.join(" AND ")}`, values);
+    return selectRowid(this.rows, table, `WHERE ${terms.join(" AND ")}`, values);
   }
+}
 
-  /** @returns the first rowid; null also if the table can't be read, which is found when the rows are compared */
-  private select(table: Table, clause: string, values: readonly SqlValue[]): bigint | null {
-    const sql = `SELECT ${quoteName(table.rowid ?? "")} FROM main.${quoteName(table.name)} ${clause} LIMIT 1`;
-    try {
-      const rowid = this.rows.prepare(sql).get(...values)?.[0];
-      return typeof rowid === "bigint" ? rowid : null;
-    } catch (error) {
-      if (isUnreadable(error) || isUncomputable(error)) return null;
-      throw error;
-    }
+/** @returns the first rowid; null also if the table can't be read, which is found when the rows are compared */
+function selectRowid(rows: Rows, table: Table, clause: string, values: readonly SqlValue[]): bigint | null {
+  const sql = `SELECT ${quoteName(table.rowid ?? "")} FROM main.${quoteName(table.name)} ${clause} LIMIT 1`;
+  try {
+    const rowid = rows.prepare(sql).get(...values)?.[0];
+    return typeof rowid === "bigint" ? rowid : null;
+  } catch (error) {
+    if (isUnreadable(error) || isUncomputable(error)) return null;
+    throw error;
   }
 }

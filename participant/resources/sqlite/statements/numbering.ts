@@ -19,7 +19,7 @@ interface Edit {
 /** The expressions of one new row. */
 type Tuple = readonly (readonly Nested[])[];
 
-const ROWID_NAMES = new Set(["rowid", "_rowid_", "oid"]);
+export const ROWID_NAMES = new Set(["rowid", "_rowid_", "oid"]);
 
 /** @param statements the tokens of one statement within `sql`, or those of a trigger's body */
 export function withRowids(sql: string, statements: readonly Token[], schema: Schema): string {

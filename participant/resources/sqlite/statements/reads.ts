@@ -3,9 +3,9 @@
 import type Database from "better-sqlite3";
 import type { Bound } from "./parameters.ts";
 import { type Pattern, patternOf } from "./point.ts";
-import { firesInBranches, has, type Schema } from "./schema.ts";
+import { firesInBranches, has, hasHiddenRowid, type Schema } from "./schema.ts";
 import { parseStatement, type Statement } from "./statement.ts";
-import { withRowids } from "./numbering.ts";
+import { ROWID_NAMES, withRowids } from "./numbering.ts";
 import { planSearches, planTrigger, type SearchPlan } from "./searches.ts";
 import type { Trigger } from "./triggers.ts";
 import { type Program, programsOf } from "./programs.ts";
@@ -43,6 +43,10 @@ export interface Analysis {
   readonly mayReplace: boolean;
   /** The SQL functions that it may call, also through views, defaults and triggers. */
   readonly functions: ReadonlySet<string>;
+  /** Whether it names a rowid or `last_insert_rowid()`, also through views and triggers. */
+  readonly namesRowids: boolean;
+  /** Whether it is an INSERT into a table that has a rowid beside its primary key. */
+  readonly insertsHiddenRowid: boolean;
 }
 
 export type ResultColumns = readonly { readonly name: string; readonly type: string | null }[];
@@ -152,6 +156,8 @@ export class Analyst {
     const untold = mayIgnore && functions.has("random") ? written : ignoredUpdates(statement, fired, texts, written);
     const searches = this.searchesOf(statement, plain[0], inside, untold);
     const prepared = this.plain.prepare(sql);
+    const names = reachedNames([...statement.tokens, ...fired.flatMap(({ tokens }) => tokens)], schema);
+    const target = schema.tables.get(statement.target ?? "");
     return {
       scanned: own(plain[0]?.scanned),
       readInside: own(readInside),
@@ -168,6 +174,8 @@ export class Analyst {
       recursion: fired.length === 0 ? null : recursionOf(options, pragmas),
       mayReplace,
       functions,
+      namesRowids: functions.has("last_insert_rowid") || !names.isDisjointFrom(ROWID_NAMES),
+      insertsHiddenRowid: statement.verb === "insert" && target !== undefined && hasHiddenRowid(target),
     };
   }
 

@@ -157,6 +157,11 @@ function isGuard(trigger: string): boolean {
   return /^nemcon_guard_/i.test(trigger);
 }
 
+/** Whether the table has a rowid beside its declared primary key. */
+export function hasHiddenRowid({ rowid, rowidColumn, primaryCollations }: Table): boolean {
+  return rowid !== null && rowidColumn === null && primaryCollations.length > 0;
+}
+
 export function firesInBranches({ indexTriggers }: Schema, trigger: string): boolean {
   return !isGuard(trigger) && !indexTriggers.includes(trigger);
 }

@@ -1,7 +1,7 @@
 /** A search index follows its table at the commit, and every other write to a virtual table is refused. */
 
 import { expect, test } from "vitest";
-import { describeAnswer, id, sql } from "../bench.ts";
+import { describeAnswer, id, redoOf, sql } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 
 const TABLES = `CREATE TABLE author (id INTEGER PRIMARY KEY, name); INSERT INTO author VALUES (1, 'Ann');
@@ -135,6 +135,34 @@ test("without a trigger for updates, an index of a generated column follows a ro
   bench.run(id(1), sql("DELETE FROM note", "INSERT INTO note VALUES (1, 'desk', 1)"));
   expect(bench.rows("SELECT body FROM search")).toEqual([["DESK"]]);
 });
+
+const PAGES = `CREATE TABLE page (slug TEXT PRIMARY KEY, words); CREATE VIRTUAL TABLE search USING fts5(slug, words);
+  CREATE TRIGGER added AFTER INSERT ON page BEGIN INSERT INTO search VALUES (new.slug, new.words); END;
+  CREATE TRIGGER edited AFTER UPDATE ON page BEGIN UPDATE search SET words = new.words WHERE slug = new.slug; END;
+  CREATE TRIGGER removed AFTER DELETE ON page BEGIN DELETE FROM search WHERE slug = old.slug; END;
+  INSERT INTO page VALUES ('home', 'welcome'), ('draft', 'secret');`;
+const DROP_DRAFT = "DELETE FROM page WHERE slug = 'draft'";
+const ADD_NEWS = "INSERT INTO page VALUES ('news', 'public')";
+
+test.each([
+  ["in the same call", [[DROP_DRAFT, ADD_NEWS]], "home,welcome,news,public"],
+  ["in a later call", [[DROP_DRAFT], [ADD_NEWS]], "home,welcome,news,public"],
+  [
+    "and is updated later",
+    [[DROP_DRAFT, ADD_NEWS], ["UPDATE page SET words = 'open' WHERE slug = 'news'"]],
+    "home,welcome,news,open",
+  ],
+  ["by an update", [[DROP_DRAFT, "UPDATE page SET rowid = 2"]], "home,welcome"],
+])(
+  "a row that takes a deleted row's rowid %s is another row to the index, also after a restart",
+  (_, calls, entries) => {
+    const bench = openBench(PAGES);
+    for (const [at, call] of calls.entries()) bench.work(id(1), at, sql(...call));
+    bench.restart({ [id(1)]: redoOf(bench.prepare(id(1), null)) });
+    bench.commit(id(1));
+    expect(bench.rows("SELECT * FROM search ORDER BY slug").join()).toBe(entries);
+  },
+);
 
 test("each index needs its own trigger for deletes", () => {
   const both = on("INSERT", `${ADD} INSERT INTO older VALUES (new.body);`);
