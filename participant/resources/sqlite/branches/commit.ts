@@ -10,7 +10,8 @@ import { type EndedBranch } from "../../../tables/sqlite/tables.ts";
 import type { SqliteResourceOptions } from "../options.ts";
 import { applyChecked, firesIndexTriggers, type Misfit, misfitOf, outsideMisfit } from "../rows/apply.ts";
 import type { SqliteBranch } from "../rows/branch.ts";
-import { counted, writeImages } from "../rows/images.ts";
+import { counted, differenceFrom, writeImages } from "../rows/images.ts";
+import { refusedTogether } from "../rows/index-trial.ts";
 import type { Changes } from "../rows/redo.ts";
 import type { UpdateBranch } from "../rows/updates.ts";
 import type { Schema } from "../statements/schema.ts";
@@ -18,6 +19,7 @@ import { whatIsWrong, type FileWatch } from "./file-watch.ts";
 import type { OpenBranches } from "./open.ts";
 
 const APPLIED: ResourceResult = { kind: "applied", outcome: "ok" };
+const NONE_REFUSED: ReadonlyMap<Changes, string> = new Map();
 
 export class Commits {
   private readonly options: SqliteResourceOptions;
@@ -54,18 +56,42 @@ export class Commits {
       const stale = isDecided ? null : outsideMisfit(this.file.staleIn(branch, now));
       return { transaction, branch, misfit: stale ?? tried };
     });
+    const fitting = looked.filter(({ misfit }) => misfit === null).map(({ branch }) => branch);
+    const crowdedOut = this.tryIndexesTogether(fitting, now);
     const refused = new Map<TransactionId, ResourceResult>();
-    for (const { transaction, branch, misfit } of looked)
-      if (misfit === null) {
+    for (const { transaction, branch, misfit } of looked) {
+      const failure = crowdedOut.get(branch.changes);
+      if (misfit === null && failure === undefined) {
         branch.phase = "prepared";
         branch.seenAt = now;
         this.open.guards?.hold(branch, schema, this.open.lockTable.of(transaction));
-      } else {
-        this.open.forget(transaction);
-        this.tables.order.aborted(transaction);
-        refused.set(transaction, this.voteAgainst(transaction, branch, misfit));
+        continue;
       }
+      this.open.forget(transaction);
+      this.tables.order.aborted(transaction);
+      refused.set(
+        transaction,
+        misfit === null ? voteBesideOthers(transaction, failure) : this.voteAgainst(transaction, branch, misfit),
+      );
+    }
     return refused;
+  }
+
+  /** @returns the changes of those voters that a search index refuses beside other branches, each with its error */
+  private tryIndexesTogether(fitting: readonly SqliteBranch[], outside: number): ReadonlyMap<Changes, string> {
+    const { schema, rows } = this.file.forApply();
+    const voters = new Set(fitting.filter(({ changes }) => firesIndexTriggers(schema, changes)));
+    if (voters.size === 0) return NONE_REFUSED;
+    const prepared: Changes[] = [];
+    for (const [transaction, branch] of Array.from(this.open.branches)) {
+      const mayCommit = branch.phase === "prepared" && branch.unreadable === null && !voters.has(branch);
+      if (!mayCommit || !firesIndexTriggers(schema, branch.changes)) continue;
+      const isSeen = branch.seenAt === outside;
+      if (!isSeen) this.file.renumber(transaction, branch);
+      if (isSeen || differenceFrom(rows, schema, branch.changes) === null) prepared.push(branch.changes);
+    }
+    const changes = Array.from(voters, (branch) => branch.changes);
+    return refusedTogether(this.journal, rows, schema, prepared, changes);
   }
 
   private voteAgainst(transaction: TransactionId, branch: SqliteBranch, misfit: Misfit): ResourceResult {
@@ -167,6 +193,12 @@ export class Commits {
     this.tables.rolledBack();
     if (this.open.guards !== null) this.open.guards.held.isUnknown = true;
   }
+}
+
+/** The others may abort, and then the index takes the branch. */
+function voteBesideOthers(transaction: TransactionId, failure = ""): ResourceResult {
+  const detail = `A search index refuses the rows of ${transaction} beside those of unfinished transactions: ${failure}. Try again, and rebuild an index that does not match its table.`;
+  return { kind: "prepared", vote: "no", reason: "CONFLICT", detail: shorten(detail) };
 }
 
 function describeMisfit(transaction: TransactionId, branch: SqliteBranch, { detail, isOfIndex }: Misfit): string {

@@ -49,9 +49,14 @@ export function applyChecked(db: Database.Database, rows: Rows, schema: Schema, 
  * @returns what would be in the way of its commit, for people; null: nothing
  */
 export function misfitOf(db: Database.Database, rows: Rows, schema: Schema, branch: Applied): Misfit | null {
+  return undoing(db, () => applyChecked(db, rows, schema, branch));
+}
+
+/** Runs a trial inside a transaction, and takes its writes back. */
+export function undoing<Result>(db: Database.Database, run: () => Result): Result {
   db.exec("SAVEPOINT nemcon_trial");
   try {
-    return applyChecked(db, rows, schema, branch);
+    return run();
   } finally {
     // After a page that can't be read SQLite ends the transaction by itself.
     if (db.inTransaction) db.exec("ROLLBACK TO nemcon_trial; RELEASE nemcon_trial");
@@ -84,8 +89,8 @@ function tryApply(rows: Rows, schema: Schema, { changes, ignoresForeignKeys }: A
   } catch (error) {
     if (!isError(error)) throw error;
     const code = codeOf(error);
-    if (firesIndexTriggers(schema, changes) && INDEX_FAILURES.test(code))
-      return { detail: `${error.message} (${code})`, isOfIndex: true };
+    const ofIndex = firesIndexTriggers(schema, changes) ? indexFailureOf(error) : null;
+    if (ofIndex !== null) return { detail: ofIndex, isOfIndex: true };
     // A value that the branch had reserved, or a rule that is new.
     if (code.startsWith("SQLITE_CONSTRAINT")) return outsideMisfit(error.message);
     if (isUncomputable(error)) return outsideMisfit(needsMore(error));
@@ -95,6 +100,11 @@ function tryApply(rows: Rows, schema: Schema, { changes, ignoresForeignKeys }: A
 
 /** A full-text index that lacks a row of its table calls itself corrupt when that row is deleted. */
 const INDEX_FAILURES = /^SQLITE_(CONSTRAINT|CONSTRAINT_PRIMARYKEY|MISMATCH|TOOBIG|ERROR|CORRUPT_VTAB)$/;
+
+/** @returns the error in words; null: no search index raises it */
+export function indexFailureOf(error: Error): string | null {
+  return INDEX_FAILURES.test(codeOf(error)) ? `${error.message} (${codeOf(error)})` : null;
+}
 
 /** An image lacks generated columns, and one of them may be a parent key. */
 function rowBefore(rows: Rows, schema: Schema, row: RowChange): FullRow | null {

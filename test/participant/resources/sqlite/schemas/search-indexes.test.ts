@@ -1,7 +1,7 @@
 /** A search index follows its table at the commit, and every other write to a virtual table is refused. */
 
-import { expect, test } from "vitest";
-import { describeAnswer, id, redoOf, sql } from "../bench.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { Bench, describeAnswer, id, redoOf, sql } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 
 const TABLES = `CREATE TABLE author (id INTEGER PRIMARY KEY, name); INSERT INTO author VALUES (1, 'Ann');
@@ -81,6 +81,82 @@ test("an index that lacks a row gives a no vote, until it is rebuilt", () => {
   bench.outside("INSERT INTO search (search) VALUES ('rebuild')");
   bench.run(id(2), sql("DELETE FROM note"));
   expect(bench.rows("SELECT rowid FROM search('lamp')")).toEqual([]);
+});
+
+const OLD_NOTES = "INSERT INTO note VALUES (1, 1, 'lamp', 1), (2, 1, 'desk', 1);";
+const CHANGE = `CREATE TRIGGER changed AFTER UPDATE OF body ON note BEGIN ${REMOVE} ${ADD} END;`;
+/** The index has one row of one word, so it survives the loss of one row that it lacks. */
+const openIncomplete = (update = CHANGE) =>
+  openBench(
+    `${TABLES} ${OLD_NOTES} ${on("INSERT", ADD)} ${on("DELETE", REMOVE)} ${update} INSERT INTO note VALUES (3, 1, 'sofa', 1)`,
+  );
+const CROWDED: unknown = expect.stringMatching(/^CONFLICT: A search index refuses.* beside .*SQLITE_CORRUPT_VTAB/);
+
+test("of the branches in one turn that suit an index only one by one, the later ones vote no", () => {
+  const bench = openIncomplete();
+  const works = [
+    "DELETE FROM note WHERE id = 1",
+    "DELETE FROM note WHERE id = 2",
+    "INSERT INTO note (body) VALUES ('a')",
+  ];
+  const votes = bench.prepareAll(works.map((work, at) => ({ transaction: id(at), operations: sql(work) })));
+  expect(votes.map(describeAnswer)).toEqual(["yes", CROWDED, "yes"]);
+  expect(bench.commit(id(0), id(2))).toMatchObject([{ outcome: "ok" }, { outcome: "ok" }]);
+  expect(bench.resource.openBranches).toEqual([]);
+});
+
+test.each([
+  ["an insert", "INSERT INTO note (body) VALUES ('a b c')", "DELETE FROM note WHERE id = 1", CHANGE],
+  ["an update", "SELECT 1", "UPDATE note SET body = 'a b c' WHERE id = 1", CHANGE],
+  [
+    "an update under a trigger for all columns",
+    "SELECT 1",
+    "UPDATE note SET size = 2 WHERE id = 1",
+    on("UPDATE", REMOVE + ADD),
+  ],
+  ["an update without a trigger", "SELECT 1", "UPDATE note SET body = 'a b c' WHERE id = 1", ""],
+])(
+  "a vote does not rely on what %s of a prepared branch adds to an index, also after a restart",
+  (_, first, second, update) => {
+    const bench = openIncomplete(update);
+    bench.prepare(id(1), sql(first));
+    const redo = redoOf(bench.prepare(id(2), sql(second)));
+    const remove = sql("DELETE FROM note WHERE id = 2");
+    expect(describeAnswer(bench.prepare(id(3), remove))).toEqual(CROWDED);
+    bench.restart({ [id(2)]: redo });
+    expect(describeAnswer(bench.prepare(id(3), remove))).toEqual(CROWDED);
+    bench.abort(id(2));
+    expect(describeAnswer(bench.prepare(id(3), remove))).toBe("yes");
+  },
+);
+
+test("updates that reach no index, and branches that have not voted, stand in nobody's way", () => {
+  const bench = openIncomplete();
+  bench.work(id(9), 1, sql("DELETE FROM note WHERE id = 3"));
+  const works = ["UPDATE note SET size = 2 WHERE id = 1", "DELETE FROM note WHERE id = 2"];
+  expect(works.map((work, at) => describeAnswer(bench.prepare(id(at), sql(work))))).toEqual(["yes", "yes"]);
+  bench.isFull = true;
+  expect(describeAnswer(bench.prepare(id(3), sql("INSERT INTO note (body) VALUES ('a')")))).toBe("yes");
+});
+
+test("two rows that would give an index one key are not both promised", () => {
+  const put = "INSERT INTO box VALUES (new.size, 0, 1);";
+  const bench = openBench(TABLES + on("INSERT", put) + on("DELETE", "DELETE FROM box WHERE id = old.size;"));
+  const votes = [1, 2].map((number) => bench.prepare(id(number), sql("INSERT INTO note (size) VALUES (7)")));
+  expect(votes.map(describeAnswer)).toEqual(["yes", expect.stringMatching(/^CONFLICT: A search index refuses/)]);
+});
+
+test.each([
+  ["changed a row of", "INSERT INTO note VALUES (1, 'x', '')"],
+  ["taken a unique value of", "INSERT INTO note VALUES (7, 'a', '')"],
+])("a prepared branch that another program has %s stops no other vote", (_, write) => {
+  const schema = `CREATE TABLE note (id INTEGER PRIMARY KEY, slug UNIQUE, body); CREATE VIRTUAL TABLE search USING fts5(body);
+    ${on("INSERT", ADD)} ${on("DELETE", "DELETE FROM search WHERE rowid = old.id;")}`;
+  const bench = new Bench(schema, "cheapest", "detected");
+  onTestFinished(() => bench.close());
+  bench.prepare(id(1), sql("INSERT INTO note VALUES (1, 'a', 'lamp')"));
+  bench.outside(write);
+  expect(describeAnswer(bench.prepare(id(2), sql("INSERT INTO note VALUES (2, 'b', 'desk')")))).toBe("yes");
 });
 
 const SLUGS = `CREATE TABLE note (id INTEGER PRIMARY KEY, slug UNIQUE ON CONFLICT IGNORE, body);

@@ -1,0 +1,70 @@
+/**
+ * Branches that suit a search index one by one may not suit it together, and no lock covers what an index keeps. A full-text
+ * index that lacks rows counts down with each delete until it calls itself corrupt, and two entries may have one key. Any of
+ * the prepared branches may commit, in any order, so the trial is of the worst case: all their entries go, and then all come.
+ */
+
+import type Database from "better-sqlite3";
+import { isError } from "../../../../runtime/errors/index.ts";
+import { codeOf } from "../statements/failure.ts";
+import type { Schema, Table } from "../statements/schema.ts";
+import { indexFailureOf, undoing } from "./apply.ts";
+import { isUpdate, writeImages } from "./images.ts";
+import { changedAt, type Changes, noChanges, type RowChange } from "./redo.ts";
+import type { Rows } from "./rows.ts";
+
+/**
+ * @param prepared the changes of branches that have voted yes, and fit the file
+ * @param voters those of branches that would vote yes, and that fit the file alone
+ * @returns the voters that have to vote no, each with the index's error
+ */
+export function refusedTogether(
+  db: Database.Database,
+  rows: Rows,
+  schema: Schema,
+  prepared: readonly Changes[],
+  voters: readonly Changes[],
+): ReadonlyMap<Changes, string> {
+  const failureOf = (branches: readonly Changes[]): string | null =>
+    branches.length < 2 ? null : undoing(db, () => tryWorstCase(rows, schema, branches));
+  const refused = new Map<Changes, string>();
+  if (failureOf([...prepared, ...voters]) === null) return refused;
+  const accepted = [...prepared];
+  for (const voter of voters) {
+    const failure = failureOf([...accepted, voter]);
+    if (failure === null) accepted.push(voter);
+    else refused.set(voter, failure);
+  }
+  return refused;
+}
+
+function tryWorstCase(rows: Rows, schema: Schema, branches: readonly Changes[]): string | null {
+  const changes = branches.flatMap((branch) => branch.rows);
+  const indexed = changes.flatMap((change): RowChange[] => {
+    const table = schema.tables.get(change.table);
+    if (table === undefined || table.indexing === null) return [];
+    return [reachesIndex(table, change) ? { ...change, isReplaced: true } : change];
+  });
+  try {
+    writeImages(rows, schema, [{ ...noChanges, rows: indexed }]);
+    return null;
+  } catch (error) {
+    if (!isError(error)) throw error;
+    const failure = indexFailureOf(error);
+    // A unique value that another program has taken from a prepared branch is found at that branch's commit.
+    if (failure === null && !codeOf(error).startsWith("SQLITE_CONSTRAINT")) throw error;
+    return failure;
+  }
+}
+
+/** Whether the change fires a trigger of an index. */
+function reachesIndex({ indexing, columns, stored }: Table, change: RowChange): boolean {
+  if (indexing === null || !isUpdate(change)) return true;
+  const changed = changedAt(change.before, change.after).map((at) => stored[at] ?? -1);
+  const names = changed.map((at) => columns[at]?.name.toLowerCase() ?? "");
+  const updates = indexing.triggers.filter(({ event }) => event === "UPDATE");
+  return (
+    changed.some((at) => indexing.unfollowed.includes(at)) ||
+    updates.some((trigger) => trigger.columns?.some((name) => names.includes(name)) ?? true)
+  );
+}
