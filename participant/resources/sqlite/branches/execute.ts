@@ -194,10 +194,12 @@ export class Executor {
       this.open.forget(transaction);
       return { kind: "prepared", vote: "no", reason: "DISK_FULL", detail: shortage };
     }
+    const schema = this.file.lastSchema;
+    assert(this.open.coversRows(transaction, branch, schema), "the locks of a redo cover all its rows");
     branch.phase = "voting";
     branch.ignoresForeignKeys = this.options.foreignKeys === "off";
     // The redo has this flag, and so its newer version, only if the branch has rows that could move.
-    branch.mayRenumber &&= newRowsOf(this.file.lastSchema, branch.changes).size > 0;
+    branch.mayRenumber &&= newRowsOf(schema, branch.changes).size > 0;
     if (branch.key !== null)
       branch.own = [...branch.own, usedKey(transaction, branch.key, Math.floor(this.tables.ageMs))];
     this.open.branches.set(transaction, branch);

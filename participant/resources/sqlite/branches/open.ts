@@ -10,8 +10,10 @@ import { newBranch, type SqliteBranch } from "../rows/branch.ts";
 import type { Guards } from "../rows/guards.ts";
 import { HighestInserts } from "../rows/highest.ts";
 import { type Lock, LockTable } from "../rows/locks.ts";
-import { unpackRedo } from "../rows/redo.ts";
+import { type RowChange, unpackRedo } from "../rows/redo.ts";
+import { rowKeyText } from "../rows/rows.ts";
 import { UpdateBranches } from "../rows/updates.ts";
+import type { Schema } from "../statements/schema.ts";
 import { WriteTurns } from "./write-turns.ts";
 
 export class OpenBranches implements Others {
@@ -95,6 +97,15 @@ export class OpenBranches implements Others {
 
   highestInsert(self: TransactionId, table: string): bigint | null {
     return this.highest.besides(self, table);
+  }
+
+  /** Whether the branch has the lock of each row that it changes. After a migration a key may be spelled otherwise. */
+  coversRows(transaction: TransactionId, { changes, isFollowing }: SqliteBranch, { tables }: Schema): boolean {
+    const isLocked = ({ table: id, key }: RowChange): boolean => {
+      const table = tables.get(id);
+      return table !== undefined && this.lockTable.ownsRow(transaction, id, rowKeyText(table, key));
+    };
+    return isFollowing || changes.rows.every(isLocked);
   }
 
   branchIn(phases: readonly SqliteBranch["phase"][], transaction: TransactionId): SqliteBranch {

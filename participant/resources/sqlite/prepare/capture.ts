@@ -6,16 +6,19 @@ import { quoteName } from "../../../sql/tokens.ts";
 import { valuesHeld } from "../rows/held.ts";
 import { isSameImage } from "../rows/images.ts";
 import { keyColumnsOf, type PartialRow, searchesOfInsert, type RowStep } from "../rows/key-searches.ts";
-import { keyNames, type RowKey, type Rows } from "../rows/rows.ts";
+import { type FullRow, keyNames, type RowKey, type Rows } from "../rows/rows.ts";
 import { BranchSize, checkRowCount } from "../rows/size.ts";
 import type { Search } from "../statements/conditions.ts";
 import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
+import { fingerprintColumnsOf, fingerprintOf } from "./fingerprints.ts";
 
 /** One write, with the values of the row's unique and foreign keys. */
 export interface Write extends RowStep {
   readonly table: Table;
   /** The row's own key before and after, as far as the row is there. */
   readonly keys: readonly RowKey[];
+  /** The fingerprint of the row that the write has met; null: it is an insert. */
+  readonly met: number | null;
 }
 
 /** A unique value that a row was given. */
@@ -29,6 +32,8 @@ interface Taken {
 interface Captured {
   readonly table: Table;
   readonly columns: readonly number[];
+  /** The columns of the old row that follow all others. */
+  readonly fingerprinted: readonly number[];
 }
 
 const EVENTS = [
@@ -50,6 +55,7 @@ export class Capture {
   triedIds = new Map<string, bigint>();
   private taken: Taken[] = [];
   private readonly tables: readonly Captured[];
+  private readonly byTable: ReadonlyMap<Table, Captured>;
   private size = new BranchSize();
   private watchesReplace = false;
   private watchesInserts = false;
@@ -57,7 +63,12 @@ export class Capture {
   /** @param db gets TEMP triggers */
   constructor(db: Database.Database, schema: Schema) {
     const tables = [...schema.tables.values()].filter((table) => table.refusal === null);
-    this.tables = tables.map((table) => ({ table, columns: keyColumnsOf(table) }));
+    this.tables = tables.map((table) => ({
+      table,
+      columns: keyColumnsOf(table),
+      fingerprinted: fingerprintColumnsOf(table),
+    }));
+    this.byTable = new Map(this.tables.map((captured) => [captured.table, captured]));
     const define = (name: string, note: (captured: Captured, values: SqlValue[]) => void): void => {
       db.function(name, { safeIntegers: true, varargs: true }, (position: bigint, ...values: SqlValue[]) => {
         note(this.tables[Number(position)] as Captured, values);
@@ -98,19 +109,22 @@ export class Capture {
   private note(captured: Captured, event: string, values: readonly SqlValue[]): void {
     const { table } = captured;
     const { key, row } = rowIn(captured, values, 0);
-    if (event === "INSERT") this.writes.push({ table, keys: [key], before: null, after: row });
-    else if (event === "DELETE") this.writes.push({ table, keys: [key], before: row, after: null });
+    const end = values.length - captured.fingerprinted.length;
+    const met = event === "INSERT" ? null : fingerprintOf(values.slice(end));
+    if (event === "INSERT") this.writes.push({ table, keys: [key], before: null, after: row, met });
+    else if (event === "DELETE") this.writes.push({ table, keys: [key], before: row, after: null, met });
     else {
-      const next = rowIn(captured, values, values.length / 2);
-      this.writes.push({
-        table,
-        keys: isSameImage(key, next.key) ? [key] : [key, next.key],
-        before: row,
-        after: next.row,
-      });
+      const next = rowIn(captured, values, end / 2);
+      const keys = isSameImage(key, next.key) ? [key] : [key, next.key];
+      this.writes.push({ table, keys, before: row, after: next.row, met });
     }
     checkRowCount(this.writes.length);
     this.size.addWrite(table);
+  }
+
+  /** What a write that meets this row has as its `met`. */
+  fingerprintOf(table: Table, row: FullRow): number {
+    return fingerprintOf(this.byTable.get(table)?.fingerprinted.map((at) => row[at]) ?? []);
   }
 
   /** The committed rows with a unique value that the statement has given to a row. REPLACE may have deleted them. */
@@ -141,12 +155,18 @@ function rowIn(
   return { key: values.slice(start, keyEnd), row };
 }
 
-function triggersOf({ table, columns }: Captured, position: number): string[] {
+function triggersOf({ table, columns, fingerprinted }: Captured, position: number): string[] {
   const name = `main.${quoteName(table.name)}`;
   const key = keyNames(table).map(quoteName);
-  const passed = [...key, ...columns.map((at) => quoteName(table.columns[at]?.name ?? ""))];
+  const nameAt = (at: number): string => quoteName(table.columns[at]?.name ?? "");
+  const passed = [...key, ...columns.map(nameAt)];
+  const met = fingerprinted.map((at) => `old.${nameAt(at)}`);
   const valuesOf = (rows: readonly string[]): string =>
-    [position, ...rows.flatMap((row) => passed.map((column) => `${row}.${column}`))].join();
+    [
+      position,
+      ...rows.flatMap((row) => passed.map((column) => `${row}.${column}`)),
+      ...(rows[0] === "old" ? met : []),
+    ].join();
   const isNew = key.map((column) => `${column} = new.${column}`).join(" AND ");
   const takes = valuesHeld(table).map(
     (index) =>

@@ -2,6 +2,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import type Database from "better-sqlite3";
+import { assert } from "../../../../protocols/index.ts";
 import { WriteLock } from "../../../../runtime/write-turns/index.ts";
 import { Rows } from "../rows/rows.ts";
 import { Analyst, type AnalystOptions } from "../statements/reads.ts";
@@ -38,6 +39,8 @@ export class WorkConnection {
   version: number | null = null;
   /** Gives the largest rowid that other branches than the running one insert into a table. */
   highestInsert: (table: string) => bigint | null = () => null;
+  /** Whether a call runs, whose writes `undoing` will take back. */
+  isInCall = false;
   /** Those of the analyst, which only compile, and `db`. */
   private readonly connections: Database.Database[] = [];
   private readonly withGuards: Set<Database.Database>;
@@ -114,10 +117,13 @@ export class WorkConnection {
 
   /** Runs one branch's call, and takes its writes back. */
   undoing<Result>(run: () => Result): Result {
+    assert(!this.isInCall, "the work connection has the rows of one call at a time");
     this.bare.prepare("SAVEPOINT nemcon_branch").run();
+    this.isInCall = true;
     try {
       return run();
     } finally {
+      this.isInCall = false;
       this.capture.begin(false, false);
       if (this.db.inTransaction) {
         this.bare.prepare("ROLLBACK TO nemcon_branch").run();

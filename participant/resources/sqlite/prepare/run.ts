@@ -1,6 +1,7 @@
 /** One statement, run on the work connection, and what it returns, within the limits. */
 
 import type Database from "better-sqlite3";
+import { assert } from "../../../../protocols/index.ts";
 import {
   nativeResult,
   type OperationResult,
@@ -23,6 +24,7 @@ export function run(
   bound: Bound,
   budget: ResultBudget,
 ): OperationResult {
+  assert(work.isInCall, "a statement runs only where its writes are taken back");
   const prepared = work.rows.prepare(text);
   const parameters = bindings(bound);
   if (!prepared.reader) {

@@ -1,5 +1,6 @@
 /** The rows that one call has written, and what follows from them: the branch's changes, locks and broken keys. */
 
+import { assert } from "../../../../protocols/index.ts";
 import { type ChangedRow, effectOf } from "../rows/footprint.ts";
 import { checkForeignKeys, type TouchedRow } from "../rows/foreign-keys.ts";
 import { isSameImage } from "../rows/images.ts";
@@ -77,6 +78,7 @@ export class TouchedRows {
       const own = index.in(table).get(key);
       const row = { table, key, before: this.committed.read(table, key), after: rows.read(table, key) };
       const stride = own === undefined ? row : { ...row, before: present.get(own) ?? null };
+      assert(this.hasMet(touched, stride), "a statement meets the committed row, or its own branch's");
       checked.push(fits ? stride : row);
       for (const search of this.passingSearches(touched, stride)) locks.push(...locksOfSearch(this.committed, search));
       if (own !== undefined && isSameImage(stride.before, row.after)) continue;
@@ -97,6 +99,14 @@ export class TouchedRows {
     const merged =
       changed.length === 0 ? changes.signatures : new Map([...changes.signatures, ...signatures].filter(isLeft));
     return { rows: all, signatures: merged, fresh, brokenKey: foreign.violation };
+  }
+
+  /** Triggers and cascades report their writes in any order, so any of the row's writes may be the first. */
+  private hasMet({ table, steps }: Touched, { before }: TouchedRow): boolean {
+    if (steps.length === 0) return true;
+    if (before === null) return steps.some(isArrival);
+    const fingerprint = this.work.capture.fingerprintOf(table, before);
+    return steps.some((step) => Object.is(step.met, fingerprint) || (this.hasReplaced && isArrival(step)));
   }
 
   /** The locks of a change cover its first and last keys. Keys that the row had in between were searched too. */

@@ -279,6 +279,12 @@ export class LockTable {
     }
   }
 
+  /** Whether the owner has the lock for changing the row. */
+  ownsRow(owner: TransactionId, table: string, key: string): boolean {
+    const owners = this.holds.get(rowLock(table, key, "own").resource)?.changing;
+    return owners === owner || (owners instanceof Set && owners.has(owner));
+  }
+
   /** A row or value once, in the strongest mode; a table that is both read and changed, twice. */
   of(owner: TransactionId): readonly Lock[] {
     return this.held.get(owner)?.locks ?? NONE;
