@@ -18,6 +18,7 @@ const PARTS = ["", "-wal", "-witness"] as const;
 export class JournalStore implements Store {
   readonly file: string;
   protected journal: SqliteJournal | null = null;
+  protected hooks: JournalOptions["hooks"] = {};
   private readonly node: string;
   private readonly role: JournalOptions["role"];
   /** The journal's state when the process last ended. */
@@ -42,6 +43,7 @@ export class JournalStore implements Store {
       // it has written.
       faults: { noSync: true },
       hooks: {
+        ...this.hooks,
         onFatal: (error) => {
           throw error;
         },
