@@ -154,6 +154,34 @@ const nearestToMariadb = {
   "": onServer("mariadb-session"),
 };
 
+const onSqlite = (...names: string[]): string[] => names.flatMap((name) => pure(name, "sqlite"));
+const ofSchemas = (...names: string[]): string[] => onSqlite(...names.map((name) => `schemas/${name}`));
+const ofCalls = onSqlite("calls", "interactive", "savepoints", "tables/keyed", "tables/leases");
+const ofRows = onSqlite("searches/earlier-rows", "searches/side-by-side", "searches/cost", "interactive");
+
+/** The code that executes, votes and applies on SQLite. Nearly every test of the resource reaches all of it. */
+const nearestToVotes = Object.fromEntries(
+  Object.entries({
+    "branches/execute": [...ofCalls, ...onSqlite("write-turns", "damaged"), ...ofSchemas("outside", "beside-applications")],
+    "branches/commit": [
+      ...onSqlite("calls", "damaged", "tables/keyed", "tables/message-order"),
+      ...ofSchemas("outside", "search-indexes", "beside-applications"),
+    ],
+    "branches/open": [...onSqlite("calls", "interactive", "write-turns", "tables/keyed"), ...ofSchemas("outside")],
+    "prepare/attempt": [...ofRows, ...onSqlite("calls", "traps")],
+    "prepare/marks": onSqlite("marks"),
+    "prepare/verdict": onSqlite("calls", "interactive", "searches/side-by-side"),
+    "prepare/earlier-rows": [...ofRows, ...ofSchemas("outside", "parent-keys")],
+    "prepare/touched-rows": [...ofRows, ...onSqlite("calls"), ...ofSchemas("parent-keys", "search-indexes")],
+    "rows/apply": [...onSqlite("damaged"), ...ofSchemas("outside", "search-indexes", "settings")],
+    "rows/images": [...onSqlite("traps", "marks"), ...ofSchemas("outside", "search-indexes")],
+    "rows/index-trial": ofSchemas("search-indexes"),
+    "rows/renumbering": ofSchemas("renumbering", "beside-applications"),
+    "rows/guards": ofSchemas("guards", "used-tables", "outside"),
+    "statements/virtual-tables": ofSchemas("search-indexes", "used-tables", "application-schema"),
+  }).map(([file, tests]) => [`${resources}/sqlite/${file}.ts`, tests]),
+);
+
 const ofReader = (...names: string[]): string[] => names.map((name) => `test/runtime/sql/${name}.test.ts`);
 
 const nearestToSql = {
@@ -235,32 +263,9 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["searches", "slices", "side-by-side"].flatMap((name) => pure(`searches/${name}`, "sqlite")),
   },
   "sqlite-votes": {
-    sources: [
-      "rows/apply",
-      "rows/guards",
-      "statements/virtual-tables",
-      "prepare/earlier-rows",
-      "prepare/touched-rows",
-    ].map((file) => `${resources}/sqlite/${file}.ts`),
-    tests: [
-      "schemas/search-indexes",
-      "schemas/used-tables",
-      "schemas/outside",
-      "schemas/settings",
-      "schemas/guards",
-      "schemas/migrations",
-      "schemas/renumbering",
-      "schemas/parent-keys",
-      "schemas/foreign-keys",
-      "schemas/beside-applications",
-      "interactive",
-      "size",
-      "searches/side-by-side",
-      "searches/earlier-rows",
-      "searches/cost",
-      "damaged",
-      "outside-reads",
-    ].flatMap((name) => pure(name, "sqlite")),
+    sources: Object.keys(nearestToVotes),
+    tests: [...new Set(Object.values(nearestToVotes).flat())],
+    nearest: nearestToVotes,
   },
   external: {
     sources: ["participant/resources/external"],
