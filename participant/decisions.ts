@@ -24,8 +24,18 @@ export interface ToldStatus {
 /** How long a coordinator's answer may take, in milliseconds. */
 const ANSWER_MS = 5_000;
 
-/** Returns null where the transaction is not decided yet, no longer known, or belongs to another coordinator. */
-export function decisionIn(told: ToldStatus | null, transaction: TransactionId, service: string): Decision | null {
+/**
+ * Returns null where the transaction is not decided yet, no longer known, or belongs to another coordinator.
+ *
+ * @param nodes the restored nodes of the service that may have prepared the branch. A coordinator that was restored
+ * itself may not know their service, and then lists them by these names.
+ */
+export function decisionIn(
+  told: ToldStatus | null,
+  transaction: TransactionId,
+  service: string,
+  nodes: readonly string[] = [],
+): Decision | null {
   if (told === null) return null;
   const { state, participants, reason, detail, protocol } = told;
   if (state === "aborted") return "abort";
@@ -41,7 +51,8 @@ export function decisionIn(told: ToldStatus | null, transaction: TransactionId, 
   const isDecidedByAcceptors =
     (parseTransactionId(transaction)?.group ?? "") !== "" ||
     (isProtocolName(protocol) && protocols[protocol].acceptor !== null);
-  return isDecidedByAcceptors || participants.includes(service) ? "commit" : "abort";
+  const hasTakenPart = participants.some((name) => name === service || nodes.includes(name));
+  return isDecidedByAcceptors || hasTakenPart ? "commit" : "abort";
 }
 
 /**

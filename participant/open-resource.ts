@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mysql, postgres as postgresDialect } from "../runtime/sql/index.ts";
-import { shortageText, type Resource } from "../runtime/engine/index.ts";
+import { copyName, shortageText, type Resource } from "../runtime/engine/index.ts";
 import { isError, NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import type { NodeFile, NodeHost } from "../runtime/node/index.ts";
@@ -256,12 +256,13 @@ function externalDatabase(
   const ownerOf = (logId: string): string => hashOf(cluster, service, logId);
   const inheritance = readInheritance(host.journal.database.name);
   const { journals, reached, branches, expected } = inheritance;
+  const earlierNodes = journals.map((logId) => copyName(service, logId));
   const earlier = new EarlierBranches({
     owners: journals.map(ownerOf),
     inherited: branches,
     ask: (transaction) =>
       askDecision({ coordinators: linkedCoordinators(host), security: host.security }, transaction, (told) =>
-        decisionIn(told, transaction, service),
+        decisionIn(told, transaction, service, earlierNodes),
       ),
     warn,
     onOutsideWrite,

@@ -2,8 +2,10 @@
 
 import type * as proto from "../proto/gen/index.ts";
 import { endOfIds, ownerOf, parseTransactionId } from "../protocols/index.ts";
+import type { ServiceEntry } from "../runtime/engine/index.ts";
 import { withoutArchived, type StoppedJournal } from "../runtime/journal/index.ts";
 import { newestFirst, Respondents, type Compared, type Comparing } from "./respondents.ts";
+import { mergeServiceEntry, serviceEntriesIn, serviceOfNode } from "./service-entries.ts";
 import { using } from "./client.ts";
 
 /**
@@ -28,6 +30,8 @@ export async function compareCoordinator(
 class Comparison {
   private readonly missing = new Map<string, proto.Committed__Output>();
   private readonly respondents: Respondents;
+  /** The entries of the stopped participants that were restored before. */
+  private readonly services: readonly ServiceEntry[];
   private isParticipantAsked = false;
   private readonly signal: AbortSignal;
   private readonly comparing: Comparing;
@@ -36,6 +40,8 @@ class Comparison {
     this.signal = signal;
     this.comparing = comparing;
     this.respondents = new Respondents(signal, comparing);
+    const known = serviceEntriesIn(comparing.copy.final);
+    this.services = (comparing.stopped ?? []).flatMap(ownEntryOf).map((own) => mergeServiceEntry(own, known));
   }
 
   async ask(at: string): Promise<void> {
@@ -61,8 +67,8 @@ class Comparison {
     if (meta === null) return;
     const { service } = this.comparing;
     const { node } = meta;
-    const serviceOf = (name: string): string =>
-      services.values().find((each) => each.node === name || each.retired.includes(name))?.service ?? name;
+    const entries = [...services.values(), ...this.services];
+    const serviceOf = (name: string): string => serviceOfNode(name, entries);
     const own = [...commits].filter(([transaction]) => serviceOf(ownerOf(transaction)) === service);
     for (const [transaction, { protocol, nodes: members, atMs }] of own) {
       const nodes = members.length === 0 ? [node] : [...members];
@@ -97,6 +103,7 @@ class Comparison {
       forced: new Map(),
       gaps,
       before,
+      services: this.services,
     };
   }
 
@@ -117,4 +124,9 @@ class Comparison {
     const { meta, lastId } = this.comparing.copy;
     return dropped === "" || (dropped <= lastId && parseTransactionId(dropped)?.coordinator === meta?.node);
   }
+}
+
+/** The entry that a participant's last restore wrote about its service; empty: it was never restored. */
+function ownEntryOf({ meta, services }: StoppedJournal): ServiceEntry[] {
+  return [...services.values()].filter(({ service }) => service === meta?.succession?.service);
 }

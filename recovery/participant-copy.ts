@@ -9,6 +9,7 @@ import type { JournalCopy } from "../runtime/journal/index.ts";
 import type { Caller, TransactionService, TransactionStatus } from "../service/index.ts";
 import { withCoordinator } from "../client/connection/coordinator.ts";
 import { newestFirst, Respondents, type Compared, type Comparing, type KnownDecision } from "./respondents.ts";
+import { serviceEntriesIn, serviceOfNode } from "./service-entries.ts";
 import { using, type Operator } from "./client.ts";
 
 /**
@@ -67,23 +68,27 @@ class Comparison {
   async end(): Promise<Compared> {
     const { copy, respondents, missing, prepared, forced } = this;
     const { gaps } = respondents;
-    for (const node of copy.coordinators)
-      if (!respondents.has(node))
-        gaps.push(respondents.hasCopyOf(node) ? `only a restored copy of ${node} was asked` : `${node} was not asked`);
+    const services = serviceEntriesIn(copy.final);
+    for (const node of copy.coordinators.filter((each) => !respondents.has(each))) {
+      const isCopyAsked = respondents.hasCopyOf(serviceOfNode(node, services));
+      gaps.push(isCopyAsked ? `only a restored copy of ${node} was asked` : `${node} was not asked`);
+    }
     if (copy.coordinators.length === 0 && !this.isCoordinatorAsked) gaps.push("no coordinator was asked");
     if (gaps.length > 0) await respondents.askOthers((at) => this.ask(at));
     for (const [transaction, decision] of prepared) if (decision === "commit") missing.delete(transaction);
-    return { missing: newestFirst(missing.values()), prepared, forced, gaps, before: respondents.before };
+    return { missing: newestFirst(missing.values()), prepared, forced, gaps, before: respondents.before, services: [] };
   }
 
   private async askDecisions(at: string): Promise<void> {
     const untilMs = performance.now() + CONFIRMED_MS;
+    const { meta } = this.copy;
+    const nodes = meta === null ? [] : [meta.node];
     await withCoordinator(this.signal, at, async (coordinator, caller) => {
       for (const branches of [this.prepared, this.forced])
         for (const [transaction, decision] of branches)
           if (decision === null) {
             const told = await known(coordinator, caller, transaction, untilMs);
-            branches.set(transaction, decisionIn(told, transaction, this.owner || this.service));
+            branches.set(transaction, decisionIn(told, transaction, this.owner || this.service, nodes));
           }
     });
   }

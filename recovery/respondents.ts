@@ -1,7 +1,7 @@
 /** The nodes that are asked what a copy of another node's files lacks, one after the other. */
 
 import type * as proto from "../proto/gen/index.ts";
-import { copyName } from "../runtime/engine/index.ts";
+import { isCopyName, type ServiceEntry } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { JournalCopy, Predecessors, StoppedJournal } from "../runtime/journal/index.ts";
 
@@ -28,6 +28,8 @@ export interface Compared {
   readonly gaps: readonly string[];
   /** The nodes that served this service until now, as far as other nodes know. */
   readonly before: Predecessors;
+  /** For a coordinator's copy: which nodes have served its participants, according to their own journals too. */
+  readonly services: readonly ServiceEntry[];
 }
 
 export class Respondents {
@@ -51,9 +53,9 @@ export class Respondents {
     return this.asked.has(node);
   }
 
-  /** Whether a restored copy of this node has answered. */
-  hasCopyOf(node: string): boolean {
-    return this.asked.values().some((each) => each === copyName(node, each.slice(-8)));
+  /** Whether a restored copy of this service has answered. */
+  hasCopyOf(service: string): boolean {
+    return this.asked.values().some((each) => isCopyName(each, service));
   }
 
   get before(): Predecessors {

@@ -150,7 +150,7 @@ export function carryOut(
   });
   const renewal = { cluster, node: report.service, reason, before: compared.before };
   if (role === "coordinator") {
-    const final = [...copy.final, ...compared.missing.flatMap(outcomeOf)];
+    const final = [...copy.final, ...compared.services, ...compared.missing.flatMap(outcomeOf)];
     const keep = (renewed: Renewed): string => JSON.stringify(finished(renewed));
     return finished(restoreUnderNewName({ ...copy, final }, { ...renewal, role, report: keep }));
   }

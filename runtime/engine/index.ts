@@ -28,7 +28,7 @@ export { missingFor } from "./cluster/missing.ts";
 export { ballotValueNumbers, decisionNumbers, protocolNumbers, reasonNumbers, roleNumbers } from "./numbers.ts";
 export { Outcomes, type Watermark } from "./outcomes/outcomes.ts";
 export { followRetirement, retireService } from "./cluster/retirement.ts";
-export { admitNode, copyName, lostWith } from "./cluster/services.ts";
+export { admitNode, copyName, isCopyName, lostWith } from "./cluster/services.ts";
 export type * from "./ports.ts";
 export { inMiB, shortageText, type Shortage } from "./shortage.ts";
 export { Tracer, type TracerOptions } from "./tracer.ts";

@@ -339,7 +339,7 @@ export function restoreUnderNewName(
       const blank = newMeta({ cluster, role, node: service }, { service, sinceMs });
       const node = copyName(service, blank.log);
       // If the copy comes from another service, the node of that service keeps serving it.
-      const copied = meta?.succession?.service === service ? [meta.node] : [];
+      const copied = meta?.succession?.service === service ? [...retiredBy(meta.node, final), meta.node] : [];
       const retired = [...new Set([service, ...before.nodes, ...copied])];
       const said: Entry = { kind: "service", service, node, sinceMs, retired, reason };
       around(database, () => {
@@ -356,6 +356,11 @@ export function restoreUnderNewName(
 }
 
 const BUSY_MS = 10_000;
+
+/** The nodes that a node has replaced. Other journals may name them, and the nodes that were asked may not know them. */
+function retiredBy(node: NodeId, entries: readonly Entry[]): readonly NodeId[] {
+  return entries.flatMap((entry) => (entry.kind === "service" && entry.node === node ? entry.retired : []));
+}
 
 function begin(database: Database.Database, meta: Meta, entries: readonly Entry[]): void {
   createTables(database);

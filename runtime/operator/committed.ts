@@ -18,7 +18,7 @@ import {
   type TransactionId,
 } from "../../protocols/index.ts";
 import type { OperatedGroups } from "./acceptor-groups.ts";
-import { namesOf, type Engine, type Entry, type PeerRole } from "../engine/index.ts";
+import { isCopyName, namesOf, type Engine, type Entry, type PeerRole } from "../engine/index.ts";
 import { statusOf } from "../grpc/index.ts";
 
 /** The functions and properties of a node that answer the question. */
@@ -100,7 +100,8 @@ function isUndecided({ engine, groups, lacksVotes }: AskedNode, question: Questi
   return [...engine.liveIds()].some((id) => {
     const view = engine.live(id)?.view;
     if (view?.state !== "preparing" && view?.state !== "in-doubt") return false;
-    return question.isAboutCoordinator ? question.isAsked(id) : view.participants.includes(server);
+    if (question.isAboutCoordinator) return question.isAsked(id);
+    return view.participants.some((node) => node === server || question.isUnknownCopy(node));
   });
 }
 
@@ -127,6 +128,17 @@ class Question {
     const owner = ownerOf(id);
     if (this.isAboutCoordinator && this.asked.engine.services.serviceOf(owner) !== this.service) return false;
     return id >= (this.first.get(owner) ?? "");
+  }
+
+  /**
+   * Whether a node that never had a link with this one is named like a restored node of the service. Only links tell
+   * whose service a node serves, while transactions also name the nodes that other journals knew. A list with a
+   * namesake's transactions does less harm than one that lacks the service's own.
+   */
+  isUnknownCopy(node: NodeId): boolean {
+    if (this.isAboutCoordinator || !isCopyName(node, this.service) || node === this.asked.node) return false;
+    const { cluster, services } = this.asked.engine;
+    return cluster.peer(node) === undefined && services.serviceOf(node) === node;
   }
 
   /** Yields null for a transaction that does not match, so that the caller can pause between any two. */
@@ -175,7 +187,7 @@ class Question {
     const { node, role, engine } = this.asked;
     // A participant keeps no members of a transaction that had no other branch.
     const nodes = this.isAboutCoordinator && role === "participant" && members.length === 0 ? [node] : [...members];
-    const participants = [...engine.services.names(nodes)];
+    const participants = engine.services.names(nodes).map((name) => (this.isUnknownCopy(name) ? this.service : name));
     // Acceptors that have closed a transaction know its outcome, but not its participants.
     const isNotKnown = nodes.length === 0 && protocols[protocol].acceptor !== null;
     if (!this.isAboutCoordinator && !isNotKnown && !participants.includes(this.service)) return null;

@@ -111,6 +111,18 @@ test.each([
 });
 
 test.each([
+  ["bank-a-0b9c5a5e", "commit"],
+  ["bank-a-7d0e4a43", "abort"],
+])("a coordinator that does not know the copy's node lists %s in a commit: its branch must %s", async (name, end) => {
+  const prepared = [{ transaction: idOf(4), redo: new Uint8Array(0), isBound: true }];
+  const identity = { cluster: "nemcon", node: "bank-a-0b9c5a5e", role: "participant" } as const;
+  const copy = { ...copyOf("participant", prepared), meta: newMeta(identity, { service: "bank-a", sinceMs: 1 }) };
+  const address = await serve("coordinator", "", { state: "committed", participants: [name, "bank-b"] });
+  const compared = await compareParticipant(signal, { copy, service: "bank-a", isDryRun: true }, [address]);
+  expect(compared.prepared).toEqual(new Map([[idOf(4), end]]));
+});
+
+test.each([
   { what: "has the convoy", has: [5, 7], missing: [8] },
   { what: "has prepared the convoy", has: [5], prepares: [7], missing: [8] },
   { what: "has only a later transaction", has: [5, 8], missing: [7, 6] },

@@ -99,6 +99,12 @@ export function copyName(service: NodeId, log: string): NodeId {
   return `${service.slice(0, LONGEST_SERVICE)}-${log.slice(0, 8)}`;
 }
 
+/** Whether a restore of this service could have given a node its name. A user may have chosen such a name too. */
+export function isCopyName(node: NodeId, service: NodeId): boolean {
+  const log = node.slice(-8);
+  return /^[0-9a-f]{8}$/.test(log) && node === copyName(service, log);
+}
+
 interface ServiceRegister extends PeerRegistry {
   readonly services: ServiceDirectory;
   noteService(entry: ServiceEntry): void;

@@ -62,10 +62,11 @@ test("a coordinator's decisions stay true under another identity, whatever the p
 test("a copy of a copy retires every node that served before it", () => {
   const options = written(temporaryDirectory(), 1);
   const first = restoreUnderNewName(readCopy(options.file), { ...RENEWAL, before: NOBODY });
+  const second = restoreUnderNewName(readCopy(options.file), { ...RENEWAL, before: NOBODY });
   restoreUnderNewName(readCopy(options.file), { ...RENEWAL, before: NOBODY });
   const { replayed } = opened(options);
   expect(replayed.flatMap(({ entries }) => entries)).toContainEqual(
-    expect.objectContaining({ kind: "service", service: "c-1", retired: ["c-1", first.node] }),
+    expect.objectContaining({ kind: "service", service: "c-1", retired: ["c-1", first.node, second.node] }),
   );
 });
 

@@ -1,11 +1,12 @@
 /** Provokes the errors of a start over SQLite files, runs what each advises, and commits again. */
 
-import { copyFileSync, cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { connect, type Client, type Operation } from "../../../client/index.ts";
 import { embed } from "../../../embedded/index.ts";
+import type { RestoredReport } from "../../../recovery/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
 import { freePorts } from "../../../runtime/process/ports.ts";
@@ -157,6 +158,58 @@ describe("under serve", () => {
     ]);
     await during(serve);
     expect(NAMES.map((name) => read(name))).toEqual([[4], [3]]);
+  });
+
+  test("a machine that was restored before lists its lost commits, and commits its prepared branches", async () => {
+    const { serve, data, during, commit, fileOf, read, folder, backUp, putBack } = await machine();
+    const loseAndRestore = async (): Promise<RestoredReport[]> => {
+      putBack("stock");
+      for (const name of readdirSync(folder)) if (name.includes(".db-")) rmSync(join(folder, name));
+      rmSync(data, { recursive: true });
+      return JSON.parse(await expectToRun([...serve, "--restore", ...AGREED, "--json"])).restores;
+    };
+    const first = `${fileOf("stock")}.first`;
+    const lost: string[] = [];
+    await during(serve, async (client) => {
+      await commit(client);
+      await backUp("stock");
+      lost.push(await commit(client));
+    });
+    const [, , { node: replaced = "" } = {}] = await loseAndRestore();
+    renameSync(`${fileOf("stock")}.copy`, first);
+
+    await during(serve, async (client) => {
+      lost.push(await commit(client));
+      const transaction = await client.begin();
+      for (const name of NAMES) await transaction.on(name).sql("INSERT INTO item DEFAULT VALUES");
+      const writer = new Database(fileOf("orders"), { timeout: 600_000 }).exec("BEGIN IMMEDIATE");
+      const outcome = transaction.commit();
+      await eventually("stock has voted", async () => describeJournal(fileOf("stock")).openTransactions.length > 0);
+      await backUp("stock");
+      writer.close();
+      expect(await outcome).toMatchObject({ kind: "committed" });
+      lost.push(transaction.id, await commit(client));
+    });
+    const [, , second] = await loseAndRestore();
+    expect(second?.prepared).toEqual([{ transaction: lost[2], decision: "commit" }]);
+    expect(second?.missing[0]).toMatchObject({ transaction: lost[3], participants: NAMES });
+    expect(second?.gaps.join()).not.toContain("was not asked");
+    expect(NAMES.map((name) => read(name))).toEqual([[5], [3]]);
+
+    await during(serve, async (client) => {
+      lost.push(await commit(client));
+      // The coordinator closes the ids of its predecessors only if it waits for no replaced participant.
+      const closes = (entry: { kind: string; coordinator?: string }): boolean =>
+        entry.kind === "watermark" && entry.coordinator === "coordinator";
+      await eventually(`nothing waits for ${replaced}`, async () =>
+        describeJournal(join(data, "coordinator", "journal.db")).rows.some(({ entries }) => entries.some(closes)),
+      );
+    });
+
+    // No journal that is left says that the nodes of the first two restores have served stock.
+    renameSync(first, `${fileOf("stock")}.copy`);
+    const [, , third] = await loseAndRestore();
+    expect(third?.missing.map(({ transaction }) => transaction)).toEqual(expect.arrayContaining(lost));
   });
 
   test("without its folder, a branch that no file has committed is listed, and ends as advised", async () => {

@@ -5,6 +5,7 @@ import { redirectionOf, saysWhatBranchDid, withRestoreDoubt } from "../../../../
 import {
   admitNode,
   copyName,
+  isCopyName,
   retireService,
   type NodeHello,
   type ServiceEntry,
@@ -48,6 +49,12 @@ test("answers name services, and those that name no node stay as they are", () =
 test("the name of a copy has the start of its journal's id, and 63 characters at most", () => {
   expect(copyName("P", "0123456789")).toBe("P-01234567");
   expect(copyName("p".repeat(63), "0123456789")).toHaveLength(63);
+});
+
+test("only a service's name with the start of a journal's id is the name of its copy", () => {
+  const nodes = ["P-0123abcd", "P", "P-replicas", "PP-0123abcd", "P-0123abcd-0123abcd"];
+  expect(nodes.filter((node) => isCopyName(node, "P"))).toEqual(["P-0123abcd"]);
+  expect(isCopyName(copyName("p".repeat(63), "0123abcd"), "p".repeat(63))).toBe(true);
 });
 
 describe("a message to a node that never comes back", () => {
