@@ -109,11 +109,22 @@ export async function planRestore(asked: RestoreRequest, signal: AbortSignal): P
   const isAsked = role === "participant" || asked.isAtGiven;
   const addresses = isAsked ? asked.at.split(",").filter((address) => address !== "") : [];
   const compare = role === "participant" ? compareParticipant : compareCoordinator;
-  const comparing = { copy, service: node, isDryRun: asked.isDryRun, stopped: asked.stopped ?? [] };
+  const applied = appliedByRestores(copy, node);
+  const has = (transaction: string): boolean => applied.has(transaction) || copy.has(transaction);
+  const comparing = { copy: { ...copy, has }, service: node, isDryRun: asked.isDryRun, stopped: asked.stopped ?? [] };
   const compared = await compare(signal, comparing, addresses);
   const isExternal = role === "participant" && hasExternalDatabase(copy);
   const report = { ...reportOf(node, copy, compared, asked.decision), ...(isExternal && { external: true }) };
   return { copy, role, cluster, compared, decision: asked.decision, report };
+}
+
+/** The prepared branches that earlier restores of this copy have committed. Its journal has no outcome for them. */
+function appliedByRestores({ file, meta }: JournalCopy, service: string): ReadonlySet<string> {
+  if (meta?.role !== "participant" || meta.succession === null) return new Set();
+  const reports = restoresOf(file).filter((report) => report.service === service);
+  const damaged = new Set(reports.flatMap((report) => report.damaged.map(([transaction]) => transaction)));
+  const committed = reports.flatMap(({ prepared }) => prepared.filter(({ decision }) => decision === "commit"));
+  return new Set(committed.map(({ transaction }) => transaction)).difference(damaged);
 }
 
 /** A SQLite database has gone back with its consumers' rows, and the database beside a journal has not. */

@@ -93,6 +93,10 @@ function adviceIn(text: string): string[] {
   return command.split(" ").map((word) => word.replaceAll("'", ""));
 }
 
+function idsOf(report: RestoredReport | undefined): string[] | undefined {
+  return report?.missing.map(({ transaction }) => transaction);
+}
+
 async function expectToRun(words: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await nemcon(words);
   expect(code, stderr).toBe(0);
@@ -162,12 +166,19 @@ describe("under serve", () => {
 
   test("a machine that was restored before lists its lost commits, and commits its prepared branches", async () => {
     const { serve, data, during, commit, fileOf, read, folder, backUp, putBack } = await machine();
-    const loseAndRestore = async (): Promise<RestoredReport[]> => {
+    const restore = async (): Promise<RestoredReport[]> =>
+      JSON.parse(await expectToRun([...serve, "--restore", ...AGREED, "--json"])).restores;
+    const loseAndRestore = (): Promise<RestoredReport[]> => {
       putBack("stock");
       for (const name of readdirSync(folder)) if (name.includes(".db-")) rmSync(join(folder, name));
       rmSync(data, { recursive: true });
-      return JSON.parse(await expectToRun([...serve, "--restore", ...AGREED, "--json"])).restores;
+      return restore();
     };
+    /** The coordinator closes the ids of its predecessors only when it waits for no participant. */
+    const areEarlierIdsClosed = async (): Promise<boolean> =>
+      describeJournal(join(data, "coordinator", "journal.db"))
+        .rows.flatMap(({ entries }) => entries)
+        .some((entry) => entry.kind === "watermark" && entry.coordinator === "coordinator");
     const first = `${fileOf("stock")}.first`;
     const lost: string[] = [];
     await during(serve, async (client) => {
@@ -175,7 +186,7 @@ describe("under serve", () => {
       await backUp("stock");
       lost.push(await commit(client));
     });
-    const [, , { node: replaced = "" } = {}] = await loseAndRestore();
+    await loseAndRestore();
     renameSync(`${fileOf("stock")}.copy`, first);
 
     await during(serve, async (client) => {
@@ -196,20 +207,20 @@ describe("under serve", () => {
     expect(second?.gaps.join()).not.toContain("was not asked");
     expect(NAMES.map((name) => read(name))).toEqual([[5], [3]]);
 
+    // The branch that a restore has committed is not lost, although no coordinator has closed its id yet.
+    const [, , repeated] = await restore();
+    expect(idsOf(repeated)).toContain(lost[3]);
+    expect(idsOf(repeated)).not.toContain(lost[2]);
+
     await during(serve, async (client) => {
       lost.push(await commit(client));
-      // The coordinator closes the ids of its predecessors only if it waits for no replaced participant.
-      const closes = (entry: { kind: string; coordinator?: string }): boolean =>
-        entry.kind === "watermark" && entry.coordinator === "coordinator";
-      await eventually(`nothing waits for ${replaced}`, async () =>
-        describeJournal(join(data, "coordinator", "journal.db")).rows.some(({ entries }) => entries.some(closes)),
-      );
+      await eventually("the coordinator waits for no replaced node", areEarlierIdsClosed);
     });
 
-    // No journal that is left says that the nodes of the first two restores have served stock.
+    // No journal that is left says that the nodes of the earlier restores have served stock.
     renameSync(first, `${fileOf("stock")}.copy`);
     const [, , third] = await loseAndRestore();
-    expect(third?.missing.map(({ transaction }) => transaction)).toEqual(expect.arrayContaining(lost));
+    expect(idsOf(third)).toEqual(expect.arrayContaining(lost));
   });
 
   test("without its folder, a branch that no file has committed is listed, and ends as advised", async () => {
