@@ -200,6 +200,7 @@ function partsOf(host: NodeHost, config: CoordinatorConfig): CoordinatorParts {
       list: () => coordinator.keptGroups(),
       reconfigure: (group, reason) => reconfiguration.to(group, reason),
     },
+    isAwaited: (participant) => coordinator.earlier.waitingFor.includes(participant),
     retire: (participant, reason) => coordinator.retireParticipant(participant, reason),
   };
   const relay: Relay = async (to, method, payload, timeoutMs, client) => {

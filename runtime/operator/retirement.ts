@@ -17,6 +17,7 @@ interface Operated {
   readonly log: Log;
   readonly isConnected: (node: NodeId) => boolean;
   readonly missing: (transaction: TransactionId) => string;
+  readonly isAwaited?: (participant: NodeId) => boolean;
   /** null: this node is not a coordinator. */
   readonly retire: ((participant: NodeId, reason: string) => void) | null;
 }
@@ -58,13 +59,14 @@ export async function retire(
 }
 
 function check(
-  { node, engine, isConnected }: Operated,
+  { node, engine, isConnected, isAwaited }: Operated,
   participant: string,
   server: NodeId,
   isKnownElsewhere: boolean,
 ): void {
   const role = engine.cluster.peer(server)?.role;
-  if (role === undefined && isKnownElsewhere) return;
+  // A restored coordinator also waits for participants that it knows only from the reports of others.
+  if (role === undefined && (isKnownElsewhere || isAwaited?.(server) === true)) return;
   if (role === undefined)
     throw new NemconError(
       "UNKNOWN_PARTICIPANT",

@@ -33,6 +33,8 @@ export interface OperatedNode extends AskedNode, Pick<WithOrphans, "orphans"> {
   readonly isConvoy?: (transaction: TransactionId) => boolean;
   /** Whether the database has committed a branch that is in doubt here. Default: none. */
   readonly wasCommitted?: (transaction: TransactionId) => boolean;
+  /** Whether a coordinator waits for this participant's report on its earlier ids. Default: it waits for none. */
+  readonly isAwaited?: (participant: NodeId) => boolean;
   readonly groups: OperatedGroups | null;
   /**
    * Retires a participant, by the name that clients use, that never comes back (retirement.ts). null: this node is not a

@@ -165,7 +165,7 @@ describe("under serve", () => {
   });
 
   test("a machine that was restored before lists its lost commits, and commits its prepared branches", async () => {
-    const { serve, data, during, commit, fileOf, read, folder, backUp, putBack } = await machine();
+    const { serve, data, address, during, commit, fileOf, read, folder, backUp, putBack } = await machine();
     const restore = async (): Promise<RestoredReport[]> =>
       JSON.parse(await expectToRun([...serve, "--restore", ...AGREED, "--json"])).restores;
     const loseAndRestore = (): Promise<RestoredReport[]> => {
@@ -186,7 +186,7 @@ describe("under serve", () => {
       await backUp("stock");
       lost.push(await commit(client));
     });
-    await loseAndRestore();
+    const [, , earliest] = await loseAndRestore();
     renameSync(`${fileOf("stock")}.copy`, first);
 
     await during(serve, async (client) => {
@@ -221,6 +221,15 @@ describe("under serve", () => {
     renameSync(first, `${fileOf("stock")}.copy`);
     const [, , third] = await loseAndRestore();
     expect(idsOf(third)).toEqual(expect.arrayContaining(lost));
+    await during(serve, async (client) => {
+      await commit(client);
+      await eventually("the former nodes are retired", async () => {
+        for (const { node } of [earliest!, repeated!])
+          await nemcon(["operator", "retire", node, "--at", address, ...AGREED]);
+        return areEarlierIdsClosed();
+      });
+      await commit(client);
+    });
   });
 
   test("without its folder, a branch that no file has committed is listed, and ends as advised", async () => {
