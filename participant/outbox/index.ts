@@ -1,5 +1,6 @@
 /** A participant's outbox, put together. */
 
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ParticipantConfig } from "../../runtime/config/index.ts";
 import type { NodeHost } from "../../runtime/node/index.ts";
 import { databaseKindOf } from "../../runtime/values/index.ts";
@@ -40,6 +41,8 @@ export function openOutbox(
         : defined.lend(statements, (lent) => submits.commit([lent, ...operations])),
     isUp: () => outage() === null,
     replacements: () => server?.replacements ?? 0,
+    nowMs: () => performance.now(),
+    pause: (pauseMs, signal) => sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined),
     log: host.log,
   });
   return host.closing(mover);

@@ -3,7 +3,6 @@
  * rows and adds their messages. The mover remembers no position, so it can stop anywhere.
  */
 
-import { setTimeout as sleep } from "node:timers/promises";
 import { isError } from "../../runtime/errors/index.ts";
 import type { Log } from "../../runtime/logs/index.ts";
 import type { Metric } from "../../runtime/metrics/index.ts";
@@ -20,6 +19,10 @@ export interface MoverPorts {
   readonly isUp: () => boolean;
   /** How often this process has found an older copy in its database's place. */
   readonly replacements: () => number;
+  /** A monotonic clock. */
+  readonly nowMs: () => number;
+  /** Returns after that time, or when the signal is aborted. */
+  readonly pause: (pauseMs: number, signal: AbortSignal) => Promise<void>;
   readonly log: Pick<Log, "warn" | "error">;
 }
 
@@ -40,7 +43,7 @@ class UnfitTable extends Error {}
 export class OutboxMover {
   private readonly ports: MoverPorts;
   private readonly stopped = new AbortController();
-  private readonly backlog = new Backlog(performance.now());
+  private readonly backlog: Backlog;
   /** It halves after a failure, since a smaller batch may fit a limit or a nearly full store. */
   private batchRows: number;
   private surveyedMs = Number.NEGATIVE_INFINITY;
@@ -55,6 +58,7 @@ export class OutboxMover {
 
   constructor(ports: MoverPorts) {
     this.ports = ports;
+    this.backlog = new Backlog(ports.nowMs());
     this.batchRows = ports.table.mostRows;
   }
 
@@ -71,7 +75,7 @@ export class OutboxMover {
         this.noteFailure(thrown);
         pauseMs = doubled(pauseMs, LONGEST_RETRY_MS);
       }
-      if (pauseMs > 0) await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
+      if (pauseMs > 0) await this.ports.pause(pauseMs, signal);
     }
   }
 
@@ -86,7 +90,7 @@ export class OutboxMover {
       help,
       samples: [{ labels: {}, value }],
     });
-    const lagSeconds = this.backlog.lagMs(performance.now()) / 1_000;
+    const lagSeconds = this.backlog.lagMs(this.ports.nowMs()) / 1_000;
     return [
       gauge("nemcon_outbox_lag_seconds", "How long the outbox's oldest row is known to have waited.", lagSeconds),
       gauge("nemcon_outbox_parked_rows", "Rows that are parked in the outbox under a negative id.", this.parkedRows),
@@ -101,7 +105,7 @@ export class OutboxMover {
     const rows = await table.lowestRows(asked);
     // The query may have waited while an operator accepted an older copy.
     if (this.ports.replacements() > this.notedReplacements) return "more";
-    this.backlog.noteLowest(rows[0]?.id ?? null, performance.now());
+    this.backlog.noteLowest(rows[0]?.id ?? null, this.ports.nowMs());
     const { restoredThrough } = this;
     const restored = restoredThrough === null ? [] : rows.filter(({ id }) => id <= restoredThrough);
     if (restored.length > 0) await this.park(restored);
@@ -130,11 +134,11 @@ export class OutboxMover {
     const { mustPark } = restores;
     const isNewRestore = mustPark && this.restoredThrough === null;
     if (!mustPark) this.restoredThrough = null;
-    if (!isNewRestore && performance.now() - this.surveyedMs < SURVEY_MS) return true;
+    if (!isNewRestore && this.ports.nowMs() - this.surveyedMs < SURVEY_MS) return true;
     const unfit = await table.whyUnfit();
     if (unfit !== null) throw new UnfitTable(unfit);
     const { highestId, parkedRows } = await table.survey();
-    this.surveyedMs = performance.now();
+    this.surveyedMs = this.ports.nowMs();
     this.parkedRows = parkedRows;
     this.backlog.noteRow(highestId, this.surveyedMs);
     if (isNewRestore) this.restoredThrough = highestId;
@@ -167,7 +171,7 @@ export class OutboxMover {
 
   private noteFailure(thrown: unknown): void {
     const { table, log } = this.ports;
-    const nowMs = performance.now();
+    const nowMs = this.ports.nowMs();
     this.batchRows = Math.ceil(this.batchRows / 2);
     this.surveyedMs = Number.NEGATIVE_INFINITY;
     const trouble = (this.trouble ??= { sinceMs: nowMs, logged: null });

@@ -7,7 +7,7 @@ export const notSimulated = [
   },
   {
     files: ["participant/outbox/"],
-    tests: ["test/integration/databases/outbox.test.ts", "test/system/outbox/"],
+    tests: ["test/participant/outbox/", "test/integration/databases/outbox.test.ts", "test/system/outbox/"],
   },
   {
     files: ["client/", "runtime/values/enlisted-client.ts"],
