@@ -162,7 +162,11 @@ const ofRows = onSqlite("searches/earlier-rows", "searches/side-by-side", "searc
 /** The code that executes, votes and applies on SQLite. Nearly every test of the resource reaches all of it. */
 const nearestToVotes = Object.fromEntries(
   Object.entries({
-    "branches/execute": [...ofCalls, ...onSqlite("write-turns", "damaged"), ...ofSchemas("outside", "beside-applications")],
+    "branches/execute": [
+      ...ofCalls,
+      ...onSqlite("write-turns", "damaged"),
+      ...ofSchemas("outside", "beside-applications"),
+    ],
     "branches/commit": [
       ...onSqlite("calls", "damaged", "tables/keyed", "tables/message-order"),
       ...ofSchemas("outside", "search-indexes", "beside-applications"),

@@ -55,6 +55,11 @@ interface Ready {
   readonly update: UpdateByRowid | null;
 }
 
+interface PlannedStep {
+  readonly operation: SqlOperation;
+  readonly known: Ready;
+}
+
 interface UpdateByRowid {
   readonly plan: Extract<Plan, { kind: "update" }>;
   readonly rowid: Operand;
@@ -87,7 +92,16 @@ export class Planner {
   /** @returns null: to be tried out */
   attempt(before: BranchSoFar, operations: readonly DatabaseOperation[]): Done | Failed | null {
     try {
-      return new PlannedAttempt(this, before).run(operations);
+      // One statement without a plan would waste the work of all before it.
+      const steps: PlannedStep[] = [];
+      for (const operation of operations) {
+        // What a function would ask for is not known, and it should not run twice.
+        if (operation.kind === "function") return null;
+        const known = this.find(operation);
+        if (known === null) return null;
+        steps.push({ operation, known });
+      }
+      return new PlannedAttempt(this, before).run(steps);
     } catch (error) {
       // Another branch may have caused the failure. Only trying the statements out shows that.
       if (!isOfStatement(error)) throw error;
@@ -222,17 +236,13 @@ class PlannedAttempt {
     this.lastInsertRowid = before.lastInsertRowid;
   }
 
-  run(operations: readonly DatabaseOperation[]): Done | Failed | null {
+  run(steps: readonly PlannedStep[]): Done | Failed {
     // A branch that has filled the heap goes on only by the way that refuses its writes.
     if (this.earlier !== null) new BranchSize().add(this.earlier.bytes);
     let isForUpdate = false;
     let { lastChanges } = this.before;
-    for (const operation of operations) {
-      // What it would ask for is not known, and it should not run twice.
-      if (operation.kind === "function") return null;
+    for (const { operation, known } of steps) {
       if (operation.forUpdate === true) isForUpdate = true;
-      const known = this.planner.find(operation);
-      if (known === null) return null;
       if (revealsRowids(operation, known.analysis)) this.before.pinRowids();
       const first = this.looked.length;
       const result = this.operate(known, bind(operation, known.statement.tokens));

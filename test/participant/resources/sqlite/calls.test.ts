@@ -12,7 +12,9 @@ test("a branch that votes no leaves nothing that a later branch of its turn comm
   const bench = openBench(SHOP);
   const order = (units: number, customer: number) =>
     sql(`UPDATE stock SET units = units - ${units} WHERE id = 1`, `INSERT INTO sale (customer) VALUES (${customer})`);
-  const votes = bench.prepareAll([order(30, 9), order(1, 1)].map((operations, at) => ({ transaction: id(at), operations })));
+  const votes = bench.prepareAll(
+    [order(30, 9), order(1, 1)].map((operations, at) => ({ transaction: id(at), operations })),
+  );
   expect(votes.map(describeAnswer)).toEqual([expect.stringMatching(/^CONSTRAINT/), "yes"]);
   bench.commit(id(1));
   expect(bench.rows("SELECT units FROM stock WHERE id = 1")).toEqual([[99n]]);
