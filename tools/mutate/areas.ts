@@ -156,27 +156,28 @@ const nearestToMariadb = {
 
 const onSqlite = (...names: string[]): string[] => names.flatMap((name) => pure(name, "sqlite"));
 const ofSchemas = (...names: string[]): string[] => onSqlite(...names.map((name) => `schemas/${name}`));
-const ofCalls = onSqlite("calls", "interactive", "savepoints", "tables/keyed", "tables/leases");
+const ofCalls = (...names: string[]): string[] => onSqlite(...names.map((name) => `calls/${name}`));
 const ofRows = onSqlite("searches/earlier-rows", "searches/side-by-side", "searches/cost", "interactive");
 
 /** The code that executes, votes and applies on SQLite. Nearly every test of the resource reaches all of it. */
 const nearestToVotes = Object.fromEntries(
   Object.entries({
     "branches/execute": [
-      ...ofCalls,
-      ...onSqlite("write-turns", "damaged"),
-      ...ofSchemas("outside", "beside-applications"),
+      ...ofCalls("answers", "waits", "commits"),
+      ...onSqlite("interactive", "tables/keyed", "damaged"),
+      ...ofSchemas("beside-applications"),
     ],
     "branches/commit": [
-      ...onSqlite("calls", "damaged", "tables/keyed", "tables/message-order"),
+      ...ofCalls("commits"),
+      ...onSqlite("damaged"),
       ...ofSchemas("outside", "search-indexes", "beside-applications"),
     ],
-    "branches/open": [...onSqlite("calls", "interactive", "write-turns", "tables/keyed"), ...ofSchemas("outside")],
-    "prepare/attempt": [...ofRows, ...onSqlite("calls", "traps")],
+    "branches/open": [...ofCalls("answers", "waits", "commits"), ...onSqlite("marks", "write-turns")],
+    "prepare/attempt": [...ofRows, ...ofCalls("answers", "waits", "statements")],
     "prepare/marks": onSqlite("marks"),
-    "prepare/verdict": onSqlite("calls", "interactive", "searches/side-by-side"),
+    "prepare/verdict": ofCalls("answers", "waits"),
     "prepare/earlier-rows": [...ofRows, ...ofSchemas("outside", "parent-keys")],
-    "prepare/touched-rows": [...ofRows, ...onSqlite("calls"), ...ofSchemas("parent-keys", "search-indexes")],
+    "prepare/touched-rows": [...ofRows, ...ofCalls("statements"), ...ofSchemas("parent-keys", "search-indexes")],
     "rows/apply": [...onSqlite("damaged"), ...ofSchemas("outside", "search-indexes", "settings")],
     "rows/images": [...onSqlite("traps", "marks"), ...ofSchemas("outside", "search-indexes")],
     "rows/index-trial": ofSchemas("search-indexes"),

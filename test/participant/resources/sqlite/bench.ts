@@ -12,6 +12,7 @@ import {
   type SqliteSettings,
 } from "../../../../participant/resources/sqlite/index.ts";
 import type { SqliteResourceOptions } from "../../../../participant/resources/sqlite/options.ts";
+import type { TableChange, UndecidedChanges } from "../../../../participant/tables/index.ts";
 import type { ResourceResult } from "../../../../protocols/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../../../runtime/engine/index.ts";
 import {
@@ -61,6 +62,13 @@ export class Bench {
   /** What other programs do between a turn's work and the transaction with its votes. */
   beforeVote: () => void = () => undefined;
 
+  /** Puts statements in place of calls. */
+  resolve: NonNullable<SqliteResourceOptions["resolve"]> = (work) => this.defined.resolve(work);
+  /** What the last check of the store's limit was told of open branches. */
+  undecided: UndecidedChanges | undefined;
+  /** Each report of changes of nemcon's own tables. */
+  readonly tableChanges: (readonly TableChange[])[] = [];
+
   private readonly ways: Ways;
   /** Counts from the next restart on. */
   outsideWrites: OutsideWrites;
@@ -101,8 +109,12 @@ export class Bench {
       ways: this.ways,
       outsideWrites: this.outsideWrites,
       shortage: () => this.shortage,
-      fullStore: () => this.full,
-      resolve: (work) => this.defined.resolve(work),
+      fullStore: (_, undecided) => {
+        this.undecided = undecided;
+        return this.full;
+      },
+      resolve: (work) => this.resolve(work),
+      onTablesChanged: (changes) => this.tableChanges.push(changes),
       onOutsideWrite: (transaction, detail) => this.alarms.push({ transaction, detail }),
     });
     return [journal, resource];
@@ -199,8 +211,9 @@ export class Bench {
     return answers.map((answer, at) => refused.get(calls[at]!.transaction) ?? answer);
   }
 
-  private turn(act: "commit" | "abort", transactions: readonly string[]): (ResourceResult | null)[] {
-    const calls = transactions.map((transaction) => ({
+  /** Ends branches in one write. */
+  end(...endings: readonly (readonly [transaction: string, act: "commit" | "abort"])[]): (ResourceResult | null)[] {
+    const calls = endings.map(([transaction, act]) => ({
       transaction,
       request: { act },
       mayWait: false,
@@ -233,11 +246,11 @@ export class Bench {
   }
 
   commit(...transactions: readonly string[]): (ResourceResult | null)[] {
-    return this.turn("commit", transactions);
+    return this.end(...transactions.map((transaction) => [transaction, "commit"] as const));
   }
 
   abort(...transactions: readonly string[]): void {
-    this.turn("abort", transactions);
+    this.end(...transactions.map((transaction) => [transaction, "abort"] as const));
   }
 
   /** Prepares and commits in one go; throws for anything but a yes or a read-only vote. */

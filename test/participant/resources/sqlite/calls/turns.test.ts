@@ -1,8 +1,8 @@
-/** What the resource answers to a call, and what is left of the branch afterwards. */
+/** The calls of one turn see nothing of each other. */
 
 import { expect, test } from "vitest";
-import { describeAnswer, id, sql } from "./bench.ts";
-import { openBench } from "./open-bench.ts";
+import { describeAnswer, id, sql } from "../bench.ts";
+import { openBench } from "../open-bench.ts";
 
 const SHOP = `CREATE TABLE customer (id INTEGER PRIMARY KEY); INSERT INTO customer VALUES (1);
   CREATE TABLE stock (id INTEGER PRIMARY KEY, units INTEGER CHECK (units >= 0)); INSERT INTO stock VALUES (1, 100), (100, 0);
