@@ -138,7 +138,7 @@ class Question {
   isUnknownCopy(node: NodeId): boolean {
     if (this.isAboutCoordinator || !isCopyName(node, this.service) || node === this.asked.node) return false;
     const { cluster, services } = this.asked.engine;
-    return cluster.peer(node) === undefined && services.serviceOf(node) === node;
+    return cluster.peer(node) === undefined && services.serviceOf(node) === node && services.nodeOf(node) === node;
   }
 
   /** Yields null for a transaction that does not match, so that the caller can pause between any two. */
