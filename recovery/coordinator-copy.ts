@@ -5,7 +5,7 @@ import { endOfIds, ownerOf, parseTransactionId } from "../protocols/index.ts";
 import type { ServiceEntry } from "../runtime/engine/index.ts";
 import { withoutArchived, type StoppedJournal } from "../runtime/journal/index.ts";
 import { newestFirst, Respondents, type Compared, type Comparing } from "./respondents.ts";
-import { mergeServiceEntry, serviceEntriesIn, serviceOfNode } from "./service-entries.ts";
+import { mergeServiceEntries, serviceEntriesIn, serviceOfNode } from "./service-entries.ts";
 import { using } from "./client.ts";
 
 /**
@@ -30,7 +30,7 @@ export async function compareCoordinator(
 class Comparison {
   private readonly missing = new Map<string, proto.Committed__Output>();
   private readonly respondents: Respondents;
-  /** The entries of the stopped participants that were restored before. */
+  /** The services that were restored before, as the stopped participants know them. */
   private readonly services: readonly ServiceEntry[];
   private isParticipantAsked = false;
   private readonly signal: AbortSignal;
@@ -40,8 +40,12 @@ class Comparison {
     this.signal = signal;
     this.comparing = comparing;
     this.respondents = new Respondents(signal, comparing);
-    const known = serviceEntriesIn(comparing.copy.final);
-    this.services = (comparing.stopped ?? []).flatMap(ownEntryOf).map((own) => mergeServiceEntry(own, known));
+    const { copy, service, stopped = [] } = comparing;
+    // Only an operator's command at a coordinator retires a service, and this coordinator's own nodes are in `before`.
+    const told = stopped
+      .flatMap(({ services }) => [...services.values()])
+      .filter((entry) => entry.service !== service && !entry.retired.includes(entry.node));
+    this.services = mergeServiceEntries(told, serviceEntriesIn(copy.final));
   }
 
   async ask(at: string): Promise<void> {
@@ -124,9 +128,4 @@ class Comparison {
     const { meta, lastId } = this.comparing.copy;
     return dropped === "" || (dropped <= lastId && parseTransactionId(dropped)?.coordinator === meta?.node);
   }
-}
-
-/** The entry that a participant's last restore wrote about its service; empty: it was never restored. */
-function ownEntryOf({ meta, services }: StoppedJournal): ServiceEntry[] {
-  return [...services.values()].filter(({ service }) => service === meta?.succession?.service);
 }

@@ -28,7 +28,7 @@ export interface Compared {
   readonly gaps: readonly string[];
   /** The nodes that served this service until now, as far as other nodes know. */
   readonly before: Predecessors;
-  /** For a coordinator's copy: which nodes have served its participants, according to their own journals too. */
+  /** For a coordinator's copy: which nodes have served its participants, according to their journals too. */
   readonly services: readonly ServiceEntry[];
 }
 

@@ -14,11 +14,19 @@ export function serviceOfNode(node: string, entries: readonly ServiceEntry[]): s
   return entries.find((each) => each.node === node || each.retired.includes(node))?.service ?? node;
 }
 
-/** Joins what a participant's own journal says of its service with a coordinator's entries. The later node serves. */
-export function mergeServiceEntry(own: ServiceEntry, known: readonly ServiceEntry[]): ServiceEntry {
-  const other = known.find(({ service }) => service === own.service);
-  if (other === undefined) return own;
-  const [earlier, later] = other.sinceMs < own.sinceMs ? [other, own] : [own, other];
+/** One entry for each service that the participants have told of, joined with the coordinator's own entry about it. */
+export function mergeServiceEntries(told: readonly ServiceEntry[], known: readonly ServiceEntry[]): ServiceEntry[] {
+  const merged = new Map<string, ServiceEntry>();
+  for (const entry of told) {
+    const other = merged.get(entry.service) ?? known.find(({ service }) => service === entry.service);
+    merged.set(entry.service, other === undefined ? entry : mergeTwo(entry, other));
+  }
+  return [...merged.values()];
+}
+
+/** The later node serves, and all others are retired. */
+function mergeTwo(one: ServiceEntry, other: ServiceEntry): ServiceEntry {
+  const [earlier, later] = other.sinceMs < one.sinceMs ? [other, one] : [one, other];
   const replaced = [...earlier.retired, earlier.node].filter((node) => node !== later.node);
   return { ...later, retired: [...new Set([...replaced, ...later.retired])] };
 }

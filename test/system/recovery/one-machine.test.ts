@@ -165,7 +165,7 @@ describe("under serve", () => {
   });
 
   test("a machine that was restored before lists its lost commits, and commits its prepared branches", async () => {
-    const { serve, data, address, during, commit, fileOf, read, folder, backUp, putBack } = await machine();
+    const { serve, data, during, commit, fileOf, read, folder, backUp, putBack } = await machine();
     const restore = async (): Promise<RestoredReport[]> =>
       JSON.parse(await expectToRun([...serve, "--restore", ...AGREED, "--json"])).restores;
     const loseAndRestore = (): Promise<RestoredReport[]> => {
@@ -186,7 +186,7 @@ describe("under serve", () => {
       await backUp("stock");
       lost.push(await commit(client));
     });
-    const [, , earliest] = await loseAndRestore();
+    await loseAndRestore();
     renameSync(`${fileOf("stock")}.copy`, first);
 
     await during(serve, async (client) => {
@@ -217,19 +217,12 @@ describe("under serve", () => {
       await eventually("the coordinator waits for no replaced node", areEarlierIdsClosed);
     });
 
-    // No journal that is left says that the nodes of the earlier restores have served stock.
+    // This backup is older than all restores, so only the journal of orders says which nodes have served stock since.
     renameSync(first, `${fileOf("stock")}.copy`);
     const [, , third] = await loseAndRestore();
     expect(idsOf(third)).toEqual(expect.arrayContaining(lost));
-    await during(serve, async (client) => {
-      await commit(client);
-      await eventually("the former nodes are retired", async () => {
-        for (const { node } of [earliest!, repeated!])
-          await nemcon(["operator", "retire", node, "--at", address, ...AGREED]);
-        return areEarlierIdsClosed();
-      });
-      await commit(client);
-    });
+    const entries = describeJournal(join(data, "coordinator", "journal.db")).rows.flatMap((row) => row.entries);
+    expect(entries).toContainEqual(expect.objectContaining({ service: "stock", node: repeated?.node }));
   });
 
   test("without its folder, a branch that no file has committed is listed, and ends as advised", async () => {
