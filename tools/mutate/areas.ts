@@ -272,6 +272,10 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: [...new Set(Object.values(nearestToVotes).flat())],
     nearest: nearestToVotes,
   },
+  mover: {
+    sources: ["mover", "table", "restores", "backlog"].map((name) => `participant/outbox/${name}.ts`),
+    tests: ["test/participant/outbox"],
+  },
   external: {
     sources: ["participant/resources/external"],
     tests: [

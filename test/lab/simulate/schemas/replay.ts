@@ -35,7 +35,7 @@ export function runOn(db: SqliteDatabase.Database, { sql, parameters, expectRows
 }
 
 export class Replay {
-  readonly plain = connect(":memory:");
+  readonly plain: SqliteDatabase.Database = connect(":memory:");
   private readonly schema: DrawnSchema;
   private readonly report: Report;
   /** By table, the highest id or hidden rowid that any branch may have held. */
