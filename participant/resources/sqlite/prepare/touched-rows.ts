@@ -85,8 +85,7 @@ export class TouchedRows {
       if (own !== undefined) gone.add(own);
       // The earlier change of the row is counted already.
       this.size.add(bytesOfChange(table, row) - (own === undefined ? 0 : bytesOfChange(table, own)));
-      const hasSuccessor = table.indexing !== null && row.before !== null && row.after !== null;
-      const isReplaced = hasSuccessor && (own?.isReplaced === true || touched.steps.some(isArrival));
+      const isReplaced = table.indexing !== null && (own?.isReplaced === true || touched.steps.some(isArrival));
       changed.push(isReplaced ? { ...row, isReplaced } : row);
     }
     const foreign = checkForeignKeys(rows, schema, checked);

@@ -5,7 +5,7 @@ import { isError } from "../../../../runtime/errors/index.ts";
 import { codeOf, isUncomputable, isUnreadable } from "../statements/failure.ts";
 import type { SqliteBranch } from "./branch.ts";
 import { checkForeignKeys } from "./foreign-keys.ts";
-import { counted, differenceFrom, needsMore, writeImages } from "./images.ts";
+import { counted, differenceFrom, needsMore, tableOf, writeImages } from "./images.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import type { FullRow, Rows } from "./rows.ts";
 import type { Schema } from "../statements/schema.ts";
@@ -21,7 +21,8 @@ type Applied = Pick<SqliteBranch, "changes" | "ignoresForeignKeys">;
 
 /** Whether applying the changes fires index triggers, which may fail whatever the branch has locked. */
 export function firesIndexTriggers(schema: Schema, { signatures }: Changes): boolean {
-  return schema.indexTriggers.length > 0 && signatures.keys().some((id) => schema.tables.get(id)?.indexing);
+  for (const id of signatures.keys()) if (schema.tables.get(id)?.indexing) return true;
+  return false;
 }
 
 export function outsideMisfit(detail: string | null | undefined): Misfit | null {
@@ -108,16 +109,14 @@ export function indexFailureOf(error: Error): string | null {
 
 /** An image lacks generated columns, and one of them may be a parent key. */
 function rowBefore(rows: Rows, schema: Schema, row: RowChange): FullRow | null {
-  const table = schema.tables.get(row.table);
-  if (table === undefined || row.before === null) return null;
+  const table = tableOf(schema, row);
   return table.stored.length === table.columns.length ? row.before : rows.read(table, row.key);
 }
 
 function brokenKeyOf(rows: Rows, schema: Schema, changes: Changes, before: readonly (FullRow | null)[]): string | null {
-  const touched = changes.rows.flatMap((row, at) => {
-    const table = schema.tables.get(row.table);
-    const after = table === undefined || row.after === null ? null : rows.read(table, row.key);
-    return table === undefined ? [] : [{ table, before: before[at] ?? null, after }];
+  const touched = changes.rows.map((row, at) => {
+    const table = tableOf(schema, row);
+    return { table, before: before[at] ?? null, after: rows.read(table, row.key) };
   });
   return checkForeignKeys(rows, schema, touched).violation;
 }

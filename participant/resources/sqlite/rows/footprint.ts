@@ -14,7 +14,7 @@ import { PRESENT } from "./read-set.ts";
 
 export interface ChangedRow extends TouchedRow {
   readonly key: RowKey;
-  /** As in RowChange. */
+  /** Whether a row has come to this key, which may have had another one. */
   readonly isReplaced?: boolean;
   /** Its row's lock, among those given to `effectOf`: made stronger rather than doubled. */
   readonly looked?: { mode: Lock["mode"] };
@@ -41,7 +41,8 @@ export function effectOf(changes: readonly ChangedRow[], locks: Lock[]): Footpri
     const after = change.after === null ? null : imageOf(table, change.after);
     if (!isSameImage(before, after)) {
       const images = { table: table.id, key, before, after };
-      const row: RowChange = change.isReplaced === true ? { ...images, isReplaced: true } : images;
+      const row: RowChange =
+        change.isReplaced === true && before !== null && after !== null ? { ...images, isReplaced: true } : images;
       rows.push(row);
       if (signatures === NONE) signatures = signatureOf(table);
       else if (!signatures.has(table.id)) signatures = new Map([...signatures, [table.id, table.signature]]);

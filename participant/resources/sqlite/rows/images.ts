@@ -1,5 +1,6 @@
 /** Images onto rows, so that no unique key is ever in the way: all touched rows go first, then the final ones come. */
 
+import { assert } from "../../../../protocols/index.ts";
 import { isSame } from "./keys.ts";
 import { changedAt, type Changes, type RowChange } from "./redo.ts";
 import { type Image, imageOf, type Rows, type RowUpdate } from "./rows.ts";
@@ -9,9 +10,9 @@ import { codeOf, isUncomputable } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 
 /** The table of a change; the signature was checked before. */
-function tableOf(schema: Schema, change: RowChange): Table {
+export function tableOf(schema: Schema, change: RowChange): Table {
   const table = schema.tables.get(change.table);
-  if (table === undefined) throw new Error(`no table ${change.table}`);
+  assert(table !== undefined, "the table of a change is there");
   return table;
 }
 
@@ -54,9 +55,9 @@ export function isUpdate(change: RowChange): change is Update {
 
 /** Updates of the same columns of a table are written together. */
 function grouped(updates: readonly RowUpdate[]): RowUpdate[][] {
-  const groups: RowUpdate[][] = [];
+  const groups: [RowUpdate, ...RowUpdate[]][] = [];
   for (const update of updates) {
-    const group = groups.find((each) => each[0] !== undefined && isAlike(each[0], update));
+    const group = groups.find((each) => isAlike(each[0], update));
     if (group === undefined) groups.push([update]);
     else group.push(update);
   }
@@ -70,8 +71,7 @@ function isAlike(a: RowUpdate, b: RowUpdate): boolean {
 }
 
 function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonly RowChange[]): number {
-  const names = rows.isBare ? null : markedNames(schema, changes);
-  const before = names === null ? null : rows.sequences(schema);
+  const marks = rows.isBare ? [] : marksAfter(rows, schema, changes);
   const old = moved.filter((change) => change.before !== null);
   const updated = new Set<RowChange>();
   let written = old.length;
@@ -81,11 +81,11 @@ function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonl
     else rows.delete(tableOf(schema, change), change.key);
   for (const change of moved) {
     if (change.after === null || updated.has(change)) continue;
-    const table = tableOf(schema, change);
-    rows.insert(table, keyAfter(table, change), change.after);
+    rows.insert(tableOf(schema, change), change.key, change.after);
     written += 1;
   }
-  return names === null || before === null ? written : written + restoreMarks(rows, changes, names, before);
+  for (const [name, mark] of marks) written += rows.setSequence(name, mark);
+  return written;
 }
 
 /** A search index should see an update as an update. @returns false: the row has to be deleted and inserted */
@@ -138,7 +138,6 @@ function fixedColumns(table: Table): ReadonlySet<number> | null {
   const columns = [
     ...table.key,
     ...table.unique.flatMap((index) => index.inputs),
-    table.rowidColumn ?? -1,
     ...(table.indexing?.unfollowed ?? []),
   ];
   const fixed = isWhole ? null : new Set(columns.map((at) => table.stored.indexOf(at)));
@@ -146,37 +145,19 @@ function fixedColumns(table: Table): ReadonlySet<number> | null {
   return fixed;
 }
 
-/** A WITHOUT ROWID key may change its spelling (NOCASE) and stay the same key: the image has the new one. */
-function keyAfter(table: Table, change: RowChange): RowChange["key"] {
-  return table.rowid === null ? [] : change.key;
-}
-
-/** Tables whose AUTOINCREMENT marks may move, by name as written; null: none. */
-function markedNames(schema: Schema, changes: Changes): Set<string> | null {
-  if (!schema.hasSequences) return null;
+/** The AUTOINCREMENT marks that the changes leave, by name as written; null: the table has none. To be read before they are written. */
+function marksAfter(rows: Rows, schema: Schema, changes: Changes): [name: string, mark: bigint | null][] {
   const names = new Set(changes.marks.keys());
-  for (const { table } of changes.rows) {
-    const touched = schema.tables.get(table);
-    if (touched?.autoincrement === true) names.add(touched.name);
+  for (const change of changes.rows) {
+    const table = tableOf(schema, change);
+    if (table.autoincrement) names.add(table.name);
   }
-  return names.size === 0 ? null : names;
-}
-
-function restoreMarks(
-  rows: Rows,
-  changes: Changes,
-  names: ReadonlySet<string>,
-  before: ReadonlyMap<string, bigint>,
-): number {
-  let written = 0;
-  for (const name of names) {
-    const [old, mark] = [before.get(name), changes.marks.get(name)];
-    written += rows.setSequence(
-      name,
-      old === undefined ? (mark ?? null) : mark === undefined || mark < old ? old : mark,
-    );
-  }
-  return written;
+  // A VACUUM removes sqlite_sequence once a migration has removed the last AUTOINCREMENT table.
+  return Array.from(schema.hasSequences ? names : [], (name) => {
+    const old = rows.sequence(name);
+    const mark = changes.marks.get(name) ?? old;
+    return [name, old !== null && mark !== null && old > mark ? old : mark];
+  });
 }
 
 /** The first touched row that is not what the branch saw, in words; null where all are. */

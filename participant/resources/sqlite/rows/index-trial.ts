@@ -9,9 +9,10 @@ import { isError } from "../../../../runtime/errors/index.ts";
 import { codeOf } from "../statements/failure.ts";
 import type { Schema, Table } from "../statements/schema.ts";
 import { indexFailureOf, undoing } from "./apply.ts";
-import { isUpdate, writeImages } from "./images.ts";
+import { isUpdate, tableOf, writeImages } from "./images.ts";
 import { changedAt, type Changes, noChanges, type RowChange } from "./redo.ts";
 import type { Rows } from "./rows.ts";
+import type { Indexing } from "../statements/virtual-tables.ts";
 
 /**
  * @param prepared the changes of branches that have voted yes, and fit the file
@@ -41,9 +42,9 @@ export function refusedTogether(
 function tryWorstCase(rows: Rows, schema: Schema, branches: readonly Changes[]): string | null {
   const changes = branches.flatMap((branch) => branch.rows);
   const indexed = changes.flatMap((change): RowChange[] => {
-    const table = schema.tables.get(change.table);
-    if (table === undefined || table.indexing === null) return [];
-    return [reachesIndex(table, change) ? { ...change, isReplaced: true } : change];
+    const table = tableOf(schema, change);
+    if (table.indexing === null) return [];
+    return [reachesIndex(table, table.indexing, change) ? { ...change, isReplaced: true } : change];
   });
   try {
     writeImages(rows, schema, [{ ...noChanges, rows: indexed }]);
@@ -58,13 +59,12 @@ function tryWorstCase(rows: Rows, schema: Schema, branches: readonly Changes[]):
 }
 
 /** Whether the change fires a trigger of an index. */
-function reachesIndex({ indexing, columns, stored }: Table, change: RowChange): boolean {
-  if (indexing === null || !isUpdate(change)) return true;
-  const changed = changedAt(change.before, change.after).map((at) => stored[at] ?? -1);
-  const names = changed.map((at) => columns[at]?.name.toLowerCase() ?? "");
-  const updates = indexing.triggers.filter(({ event }) => event === "UPDATE");
-  return (
-    changed.some((at) => indexing.unfollowed.includes(at)) ||
-    updates.some((trigger) => trigger.columns?.some((name) => names.includes(name)) ?? true)
-  );
+function reachesIndex({ columns, stored }: Table, { unfollowed, triggers }: Indexing, change: RowChange): boolean {
+  if (!isUpdate(change)) return true;
+  const changed = changedAt(change.before, change.after);
+  const updates = triggers.filter(({ event }) => event === "UPDATE");
+  return columns.some(({ name }, at) => {
+    const isFollowed = updates.some((trigger) => trigger.columns?.includes(name.toLowerCase()) ?? true);
+    return changed.includes(stored.indexOf(at)) && (isFollowed || unfollowed.includes(at));
+  });
 }

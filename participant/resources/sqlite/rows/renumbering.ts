@@ -42,10 +42,11 @@ export function moveBehindOthers(
 ): Map<RowChange, RowChange> {
   const rowid = quoteName(table.rowid ?? "");
   const last = selectRowid(rows, table, `ORDER BY ${rowid} DESC`, []);
+  if (last === null) return new Map();
   const isTaken = ({ key }: RowChange): boolean =>
-    last !== null && (key[0] as bigint) <= last && selectRowid(rows, table, `WHERE ${rowid} = ?`, key) !== null;
-  const first = (last !== null && last > highestInsert ? last : highestInsert) + 1n;
-  if (!added.some(isTaken) || first + BigInt(added.length) > LAST_ROWID) return new Map();
+    (key[0] as bigint) <= last && selectRowid(rows, table, `WHERE ${rowid} = ?`, key) !== null;
+  const first = (last > highestInsert ? last : highestInsert) + 1n;
+  if (!added.some(isTaken) || first + BigInt(added.length - 1) > LAST_ROWID) return new Map();
   const ordered = added.toSorted((a, b) => Number((a.key[0] as bigint) - (b.key[0] as bigint)));
   return new Map(ordered.map((row, at) => [row, { ...row, key: [first + BigInt(at)] }]));
 }

@@ -164,3 +164,30 @@ test("two redos that lock one row are no state to serve from, and two that searc
   expect(openIn(bench)).toEqual(["1 prepared 1", "2 prepared 1"]);
   expect(() => bench.restart({ [id(1)]: first!, [id(2)]: first! })).toThrow("two prepared branches hold one lock");
 });
+
+test.each([
+  ["has only read a row", [...read(1), ...send(1)], {}, 1n],
+  ["has read a row and holds a key", read(1), { heading: keyed("a") }, 1n],
+  ["holds only a key", send(1), { heading: keyed("a") }, 0n],
+  ["changes a row", [...read(2), ...add(1)], {}, 1n],
+])(
+  "writers that take turns find what they need of a branch that %s, also after a restart",
+  (_, operations, options, held) => {
+    const bench = openBench(SHOP);
+    const redo = redoOf(prepare(bench, 1, operations, options));
+    const count = () => bench.rows("SELECT count(*) FROM nemcon_held")[0]![0];
+    expect(count()).toBe(held);
+    bench.restart({ [id(1)]: redo });
+    expect(count()).toBe(held);
+    bench.outside("CREATE TABLE more (n)");
+    bench.commit(id(1));
+    expect(count()).toBe(0n);
+  },
+);
+
+test("a branch commits although a migration has dropped a table that it has read", () => {
+  const bench = openBench(SHOP);
+  prepare(bench, 1, [...read(1, "checked"), ...add(1)], { heading: keyed("a") });
+  bench.outside("DROP TABLE checked");
+  expect(bench.commit(id(1))).toMatchObject([{ outcome: "ok" }]);
+});

@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { Bench, describeAnswer, id, redoOf, sql } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
+import { openMemory } from "../rows/memory.ts";
 
 const TABLES = `CREATE TABLE author (id INTEGER PRIMARY KEY, name); INSERT INTO author VALUES (1, 'Ann');
   CREATE TABLE note (id INTEGER PRIMARY KEY, author REFERENCES author ON DELETE CASCADE, body, size DEFAULT 1);
@@ -239,6 +240,22 @@ test.each([
     expect(bench.rows("SELECT * FROM search ORDER BY slug").join()).toBe(entries);
   },
 );
+
+test("an index of a generated column follows an update of the column's input", () => {
+  const bench = openBench(TAGGED + on("INSERT", ADD.replace("new.body", "new.loud")) + TAG);
+  bench.run(id(1), sql("UPDATE note SET body = 'desk'"));
+  expect(bench.rows("SELECT body FROM search")).toEqual([["DESK"]]);
+});
+
+test("a table without triggers has no index, and a virtual table that is no search index is none either", () => {
+  const words = "CREATE VIRTUAL TABLE words USING fts5vocab(search, row);";
+  const named = "INSERT INTO search (rowid, body) SELECT new.id, 'words' AS words;";
+  const { schema } = openMemory(TABLES + words + on("INSERT", named) + on("DELETE", REMOVE));
+  expect(["author", "note"].map((table) => schema.tables.get(table)!.indexing?.triggers.length)).toEqual([
+    undefined,
+    2,
+  ]);
+});
 
 test("each index needs its own trigger for deletes", () => {
   const both = on("INSERT", `${ADD} INSERT INTO older VALUES (new.body);`);

@@ -1,0 +1,33 @@
+/** A database in memory, with the schema and the rows that the resource makes of it. */
+
+import SqliteDatabase from "better-sqlite3";
+import { onTestFinished } from "vitest";
+import type { Changes, RowChange } from "../../../../../participant/resources/sqlite/rows/redo.ts";
+import { Rows } from "../../../../../participant/resources/sqlite/rows/rows.ts";
+import { readSchema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
+import type { SqlValue } from "../../../../../runtime/values/index.ts";
+
+type Values = readonly (string | number | null)[] | null;
+
+export function openMemory(script: string) {
+  /** The statements that have run since the script. */
+  const ran: string[] = [];
+  const db = new SqliteDatabase(":memory:", { verbose: (text) => ran.push(String(text)) });
+  onTestFinished(() => void db.close());
+  db.exec(`PRAGMA foreign_keys = OFF; ${script}`);
+  const schema = readSchema(db);
+  ran.length = 0;
+  const changesOf = (rows: readonly RowChange[], marks: Readonly<Record<string, bigint>> = {}): Changes => ({
+    rows,
+    marks: new Map(Object.entries(marks)),
+    signatures: new Map(rows.map(({ table }) => [table, schema.tables.get(table)?.signature ?? ""])),
+  });
+  const look = (query: string): string => db.prepare(query).raw().safeIntegers().all().join(" ");
+  return { db, schema, rows: new Rows(db), ran, changesOf, look };
+}
+
+export function change(table: string, rowid: number | bigint, before: Values, after: Values): RowChange {
+  const imageOf = (values: Values): SqlValue[] | null =>
+    values?.map((value) => (typeof value === "number" ? BigInt(value) : value)) ?? null;
+  return { table, key: [BigInt(rowid)], before: imageOf(before), after: imageOf(after) };
+}
