@@ -69,10 +69,10 @@ test.each<[string, string[], Sql[], string[]]>([
     ["p7"],
   ],
   [
-    "an insert that has failed for a missing parent gets all rows",
+    "an insert gets a parent that its text names in a second run",
     ["INSERT INTO p VALUES (7, NULL), (8, NULL)"],
     ["INSERT INTO c (p) VALUES (7)"],
-    ["", "p7 p8"],
+    ["", "p7"],
   ],
   ["an insert into a table without rowids needs no row", [OTHER, EDITS], ["INSERT INTO w VALUES (2, 0)"], [""]],
   [
