@@ -12,6 +12,7 @@
  */
 
 import {
+  assert,
   endedConvoyRemark,
   parseTransactionId,
   protocols,
@@ -235,7 +236,12 @@ export class Convoys {
     route.started += 1;
     const convoy = { transaction: newId(protocol), protocol };
     const ids = members.map(({ transaction }) => transaction);
-    for (const id of ids) this.convoyOf.set(id, convoy);
+    for (const { transaction, submit } of members) {
+      // Participants check the rights of the convoy's caller alone.
+      assert(submit.caller === route.caller, "the members of a convoy have one caller");
+      assert(!this.convoyOf.has(transaction), "a transaction is a member of one convoy at most");
+      this.convoyOf.set(transaction, convoy);
+    }
     this.membersOf.set(convoy.transaction, ids);
     if (acceptors.length === 0) return this.start(convoy.transaction, route, members, null);
     engine.reserve(convoy.transaction);

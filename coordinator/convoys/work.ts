@@ -1,6 +1,6 @@
 /** Joins the work of a convoy's members into one branch for each participant, and splits the results again. */
 
-import type { BranchPlan, NodeId, TransactionId } from "../../protocols/index.ts";
+import { assert, type BranchPlan, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import { UnreadableBytes } from "../../runtime/packing/index.ts";
 import {
   limits,
@@ -49,11 +49,14 @@ export function branchOf(participant: NodeId, caller: string, members: readonly 
   const counts: number[] = [];
   const keys: MemberKey[] = [];
   for (const { transaction, works } of members) {
-    const { heading, operations: own } = works.get(participant) as BranchWork;
+    const memberWork = works.get(participant);
+    assert(memberWork !== undefined, "each member of a convoy has work at each of its participants");
+    const { heading, operations: own } = memberWork;
     operations.push(...own);
     counts.push(own.length);
     if (heading.kind === "key") keys.push({ ...heading, transaction, resultCount: own.length });
   }
+  assert(keys.length === 0 || keys.length === members.length, "all members of a convoy have keys, or none");
   const work = withHeading({ kind: "convoy", counts, ...(keys.length > 0 && { keys }) }, packWork(operations));
   return { participant, token: null, workCount: 0, work: withCaller(caller, work) };
 }
@@ -67,12 +70,22 @@ export function resultsOf(
     participant,
     all: readable(unpackResults, bytes)?.slice() ?? null,
   }));
-  return members.map(({ works }) => {
+  for (const { participant, all } of left) {
+    const operations = members.reduce((sum, member) => sum + countAt(participant, member), 0);
+    // A vote can come without any results.
+    const isWhole = all === null || all.length === 0 || all.length === operations;
+    assert(isWhole, "a convoy has one result for each operation of its members");
+  }
+  return members.map((member) => {
     const results = new Map<NodeId, Uint8Array>();
     for (const { participant, all } of left)
-      if (all !== null) results.set(participant, packResults(all.splice(0, works.get(participant)?.operations.length)));
+      if (all !== null) results.set(participant, packResults(all.splice(0, countAt(participant, member))));
     return results;
   });
+}
+
+function countAt(participant: NodeId, { works }: MemberWork): number {
+  return works.get(participant)?.operations.length ?? 0;
 }
 
 /** @returns null: the bytes can't be read */

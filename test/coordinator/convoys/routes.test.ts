@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { memberOutcome } from "../../../coordinator/convoys/outcomes.ts";
 import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
 import type { AbortReason } from "../../../protocols/index.ts";
+import { packResults, unpackResults } from "../../../runtime/values/index.ts";
 import { Stage } from "../stage/stage.ts";
 import { branchesAt, CALENDAR_MS, COMMITTED, EARLIER_ID, RESULT, row, UNGIVEN_ID } from "../stage/values.ts";
 
@@ -41,9 +42,11 @@ const aloneIds = () => alone().map(({ id }) => id);
 
 /** `a` votes on the oldest transactions. @param reason null: it votes yes */
 function decide(reason: AbortReason | null = null, count = 1): Promise<void> {
-  const vote =
-    reason === null ? ({ vote: "yes", result: RESULT } as const) : ({ vote: "no", reason, detail: "" } as const);
-  for (const { id } of undecided().slice(0, count)) stage.deliver("a@1", id, { kind: "vote", ...vote });
+  for (const { id, size } of undecided().slice(0, count)) {
+    const result = packResults(Array.from({ length: Math.max(1, size) }, () => unpackResults(RESULT)).flat());
+    const vote = reason === null ? ({ vote: "yes", result } as const) : ({ vote: "no", reason, detail: "" } as const);
+    stage.deliver("a@1", id, { kind: "vote", ...vote });
+  }
   return stage.pass();
 }
 

@@ -71,3 +71,19 @@ test("each member gets the results of its own statements, and none where they ca
   expect(counts(packed)).toEqual([[[1, 2]], [[3]]]);
   expect(counts(packed.subarray(0, 2))).toEqual([[], []]);
 });
+
+test("no member gets results if the convoy has fewer or more than one for each statement", () => {
+  const members = [member("a", statements(2)), member("b", statements(1))];
+  const split = (length: number) => () => {
+    const results = Array.from({ length }, () => ({ rowsAffected: 1, columns: [], rows: [] }));
+    return resultsOf(members, new Map([["P1", packResults(results)]]));
+  };
+  for (const length of [2, 4]) expect(split(length)).toThrow("one result for each operation");
+  expect(split(0)).not.toThrow();
+});
+
+test("no convoy is made of members with and without keys, or of one without work at a participant", () => {
+  const plain = member("a", statements(1));
+  expect(() => branchOf("P1", "shop", [plain, member("b", keyed("k"), true)])).toThrow("have keys, or none");
+  expect(() => branchOf("P2", "shop", [plain])).toThrow("has work at each");
+});
