@@ -1,11 +1,12 @@
 /**
  * A connection to MariaDB. Statements run one after the other: the server would go on after one that has failed, and
- * prepare the branch without it (protocols §A.14).
+ * prepare the branch without it (protocols §A.14). Only those that are marked as harmless are sent ahead.
  */
 
 import type { Socket } from "node:net";
 import type { Connection, FieldInfo, SqlError, UpsertResult } from "mariadb";
 import type { OperationResult } from "../../../runtime/values/index.ts";
+import { noConvoy } from "../sql-common/convoy.ts";
 import { isCallers, mostWireBytes, type DriverConnection, type ServerStatement } from "../sql-common/server.ts";
 import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
 import { Refusal } from "../../sql/refusal.ts";
@@ -26,10 +27,6 @@ export class MariadbConnection implements DriverConnection {
   setUp: readonly string[] = [];
   /** The server ends the session when it gets a longer statement. */
   mostStatementBytes = Number.POSITIVE_INFINITY;
-  /** The session's CURRENT_ROLE() at its start. */
-  role: unknown = null;
-  /** Whether a procedure has run since the last reset. It may have set a role, which a reset keeps. */
-  private hasCalled = false;
   private readonly connection: Connection;
   private readonly socket: Socket;
   private readonly wire: MariadbSession["wire"];
@@ -50,24 +47,29 @@ export class MariadbConnection implements DriverConnection {
   }
 
   async run(statements: readonly ServerStatement[], most: ResultLimits): Promise<OperationResult[]> {
-    const { connection, socket, mostStatementBytes } = this;
+    const { socket, wire, mostStatementBytes } = this;
     if (statements.some(({ text }) => Buffer.byteLength(text) >= mostStatementBytes - 1))
       throw new Refusal(
         "LIMIT_EXCEEDED",
         `A statement with its parameters is longer than the server's max_allowed_packet, ${mostStatementBytes} bytes.`,
       );
     const [results, budget]: [OperationResult[], { bytes: number }] = [[], { bytes: 0 }];
-    this.hasCalled ||= statements.some((each) => isCallers(each) && each.verb === "CALL");
     const mostRead = socket.bytesRead + mostWireBytes(most);
     const watch = setInterval(() => socket.bytesRead > mostRead && this.close(), WIRE_LOOK_MS);
+    const answers = statements[0]?.watch;
+    if (answers !== undefined) wire.stream.prependListener("data", answers.onData);
     try {
-      for (const each of statements) {
+      let sent: Promise<Rows>[] = [];
+      for (const [place, each] of statements.entries()) {
         if (each.native !== undefined) {
-          results.push(await this.answerTo(runNative(this.wire, each, most)));
+          results.push(await this.answerTo(runNative(wire, each, most)));
           continue;
         }
-        const result = resultOf(await this.answerTo(connection.query<Rows>(each.text)));
+        if (sent.length === 0) sent = this.send(statements, place);
+        const result = resultOf(await this.answerTo(sent.shift() as Promise<Rows>));
         for (const [at, row] of result.rows.entries()) countRow(row, at + 1, budget, most);
+        const obstacle = isCallers(each) ? (answers?.obstacleAt(place) ?? null) : null;
+        if (obstacle !== null) throw noConvoy(obstacle);
         results.push(result);
       }
       return results;
@@ -78,17 +80,28 @@ export class MariadbConnection implements DriverConnection {
       throw error instanceof Refusal ? error : failureOf(error as SqlError, statements[results.length]);
     } finally {
       clearInterval(watch);
+      if (answers !== undefined) wire.stream.off("data", answers.onData);
     }
+  }
+
+  /** Sends one statement, and in the same packet the next one if that may come early. @returns their answers */
+  private send(statements: readonly ServerStatement[], place: number): Promise<Rows>[] {
+    const { connection, wire } = this;
+    const [{ text }, next] = statements.slice(place, place + 2) as [ServerStatement, ServerStatement?];
+    if (next?.isSentEarly !== true) return [connection.query<Rows>(text)];
+    wire.stream.cork();
+    const [answer, early] = [connection.query<Rows>(text), connection.query<Rows>(next.text)];
+    wire.stream.uncork();
+    // Nobody waits for it if the first statement fails.
+    early.catch(() => undefined);
+    return [answer, early];
   }
 
   /** Stored functions and triggers can leave variables, locks and temporary tables, and any INSERT its LAST_INSERT_ID(). */
   readonly reset = async (): Promise<void> => {
+    // The driver may follow its reset with settings of its own, which `setUp` has to override.
     await this.answerTo(this.connection.reset());
-    for (const text of this.setUp) await this.answerTo(this.connection.query(text));
-    if (!this.hasCalled) return;
-    this.hasCalled = false;
-    const { rows } = resultOf(await this.answerTo(this.connection.query<Rows>("SELECT CURRENT_ROLE() LIMIT 1")));
-    if (rows[0]?.[0] !== this.role) this.close();
+    await this.answerTo(Promise.all(this.setUp.map((text) => this.connection.query(text))));
   };
 
   private answerTo<Answer>(request: Promise<Answer>): Promise<Answer> {

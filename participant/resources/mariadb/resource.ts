@@ -4,16 +4,9 @@ import { isStronger, mysql, type IsolationName } from "../../../runtime/sql/inde
 import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../sql-common/server.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { readAddress } from "./address.ts";
+import { MariadbConvoys } from "./convoys.ts";
 import { guardOf } from "./guard.ts";
-import {
-  findingsIn,
-  lockWaitsOf,
-  rightsOf,
-  sharedVariableOf,
-  TABLES,
-  takeoverRightsOf,
-  variablesOf,
-} from "./inspect.ts";
+import { findingsIn, lockWaitsOf, rightsOf, TABLES, takeoverRightsOf, variablesOf } from "./inspect.ts";
 import { hex, OwnBranches, sessionLock, sessionsOf } from "./own-branches.ts";
 import { replicationOf } from "./replication.ts";
 import { mariadbReports } from "./reports.ts";
@@ -104,8 +97,10 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       await branches.setUp(run);
     },
     lock: async (run, name) => (await run(statement(`SELECT GET_LOCK(${lockOf(name)}, 0)`))).rows[0]?.[0] === 1n,
+    // This is the last query of a new session before its first branch, and leaves FOUND_ROWS() at 0.
     isLocked: async (run, name) =>
-      (await run(statement(`SELECT IS_FREE_LOCK(${lockOf(name)}) LIMIT 1`))).rows[0]?.[0] === 0n,
+      (await run(statement(`SELECT 1 FROM DUAL WHERE NOT IS_FREE_LOCK(${lockOf(name)}) <=> 0 LIMIT 1`))).rows.length ===
+      0,
     readOnly: statement("SELECT 1 FROM DUAL WHERE CAST(@@global.read_only AS CHAR) NOT IN ('0', 'OFF')"),
     sessionId: statement("SELECT CONNECTION_ID()"),
     sessions: async (run) => {
@@ -127,11 +122,7 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       ...(level === usualLevel ? [] : [statement(`SET SESSION TRANSACTION ISOLATION LEVEL ${level}`)]),
       statement(`XA START ${xid(name)}`),
     ],
-    convoy: {
-      between: (next) =>
-        next.some(({ text }) => /LAST_INSERT_ID|ROW_COUNT/i.test(text)) ? [statement("DO LAST_INSERT_ID(0)")] : [],
-      obstacle: () => statement(sharedVariableOf(latest.isMysql)),
-    },
+    convoy: new MariadbConvoys(() => latest.isMysql),
     mark: (name, transaction) => [
       statement(`INSERT INTO nemcon_marks VALUES ('${owner}', ${hex(transaction)})`),
       statement(`XA END ${xid(name)}`),

@@ -16,6 +16,8 @@ export interface SessionFacts {
 }
 
 const FACTS = `SELECT CONNECTION_ID(), VERSION(), @@sql_mode, @@collation_connection, @@max_allowed_packet, LENGTH(@@init_connect) > 0 LIMIT 1`;
+const ROLE = "coalesce(HEX(CURRENT_ROLE()), '')";
+const NO_ROWS = "SELECT 1 FROM DUAL WHERE FALSE";
 /** Variables that change by themselves. */
 const VOLATILE = /timestamp|rand_seed|_count$|_id$|^identity$|gtid|^in_transaction$|^session_track/;
 
@@ -36,9 +38,10 @@ export async function connect(
     const lost = hasInitConnect === 1n ? await lostByReset(connection, run, isMysql) : [];
     connection.id = Number(id);
     connection.mostStatementBytes = Number(packetBytes);
-    connection.setUp = [...address.setUp, `SET ${[...lost, names, ...own].join(", ")}`];
-    await run(...connection.setUp.slice(hasInitConnect === 1n ? 0 : -1).map((text) => statement(text)));
-    connection.role = (await run(statement("SELECT CURRENT_ROLE() LIMIT 1"))).rows[0]?.[0];
+    const set = `SET ${[...lost, names, ...own].join(", ")}`;
+    await run(...[...(hasInitConnect === 1n ? address.setUp : []), set].map((text) => statement(text)));
+    const [[role] = []] = (await run(statement(`SELECT ${ROLE} LIMIT 1`))).rows;
+    connection.setUp = [...address.setUp, ...afterReset(set, String(role), isMysql)];
     return connection;
   } catch (error) {
     connection.close();
@@ -46,6 +49,15 @@ export async function connect(
       ? refusedByServer(`a setting of the session fails: ${error.message}`, "Correct it in the address")
       : error;
   }
+}
+
+/**
+ * A reset keeps FOUND_ROWS(), and the role that a stored program has set. So a query without rows follows it, and an
+ * assignment that fails under another role, which ends the session. In MariaDB one statement does it all.
+ */
+function afterReset(set: string, role: string, isMysql: boolean): string[] {
+  const checked = `${set}, completion_type = IF(${ROLE} = '${role}', 'NO_CHAIN', 'another role')`;
+  return isMysql ? [checked, NO_ROWS] : [`${checked}, @nemcon = (${NO_ROWS})`];
 }
 
 /** The server does not run init_connect again after a reset. @returns what that had set, as assignments */

@@ -16,6 +16,8 @@ const DESCRIBED = new Set(["BEGIN", "START", "SET", "COMMIT", "ROLLBACK", "SAVEP
 /** The clause has no place in the statement, or the user has no right to lock. */
 const NO_LOCK = new Set([1064, 1142, 1143, 1221]);
 const NO_GEOMETRY = 1416;
+/** Asks for the number that the session has last drawn from a sequence. The server reports that only within stored programs. */
+const LAST_VALUE = /\blastval\s*\(|\bprevious\s+value\b|\.\s*currval\b/i;
 
 /** @param losesSharedLocks the server frees them when it prepares the branch, so that exclusive ones are taken in their place */
 export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesSharedLocks?: boolean) => CallerStatement {
@@ -47,7 +49,7 @@ export function translatorFor(sqlMode = ""): (operation: SqlOperation, losesShar
       };
     });
     if (forUpdate || losesSharedLocks) edits.push(...exclusiveLocksIn(outline));
-    const changesSession = / (@|GET_LOCK) /.test(all);
+    const changesSession = / (@|GET_LOCK) /.test(all) || LAST_VALUE.test(sql);
     const plain = {
       text: edited(sql, edits),
       values: native === undefined ? [] : boundValuesOf(operation),

@@ -17,7 +17,7 @@ import { Refusal } from "../../sql/refusal.ts";
 import type { PostgresSession } from "../../../runtime/drivers/index.ts";
 import { parameterOf, valueOf } from "./values.ts";
 import { reasonOf } from "./failures.ts";
-import { isWire, WireStatement } from "./wire.ts";
+import { executionOf, isWire, WireStatement } from "./wire.ts";
 
 /** The names of types by their numbers. One that is not PostgreSQL's own has its schema in front. */
 export type TypeNames = Map<string, string>;
@@ -147,6 +147,10 @@ class Pipeline implements Submittable {
         named?.set(text, name);
       }
       unnamed = named === null ? text : "";
+      if (isReused && values.length === 0 && !isCallers(each)) {
+        connection.stream.write(executionOf(name));
+        continue;
+      }
       connection.bind({ statement: name, values: values.map(parameterOf) }, true);
       if (!isReused) connection.describe({ type: "P" }, true);
       connection.execute(null, true);

@@ -15,6 +15,12 @@ const UNFORCED = "SELECT set_config('synchronous_commit', 'off', true)";
 const SEND = `WITH sent AS (DELETE FROM nemcon.notifications WHERE xact = $1 RETURNING id, channel, payload)
   SELECT count(pg_catalog.pg_notify(channel, payload)) FROM (SELECT * FROM sent ORDER BY id) ordered`;
 
+/** A setting that `nemcon.record_notification` has made stays known to its session, also after a reset. */
+const HAS_RECORDED = "current_setting('nemcon.has_sender', true) IS NOT NULL";
+const EQUAL_ONES = `SELECT 'equal notifications of its members would be folded' FROM nemcon.notifications
+  WHERE ${HAS_RECORDED} AND xact = txid_current() GROUP BY channel, payload HAVING count(*) > 1`;
+const UNREAD_ONES = `SELECT 'its members may have recorded equal notifications' WHERE ${HAS_RECORDED}`;
+
 /** By the catalogs, since to name a table needs the right to use its schema. */
 const RIGHTS = `SELECT quote_ident(current_user), schema_name, space.oid IS NOT NULL
   FROM (VALUES ('nemcon_notify', 'notification_survey'), ('nemcon', 'record_notification')) needed (schema_name, function_name)
@@ -49,6 +55,12 @@ export class PostgresNotifications implements ServerNotifications {
     });
     const detail = `The role ${role} may not create what records notifications, so a joined request that notifies aborts. Let the database's owner, before the participant's next start, run: ${mends.join(" ")}`;
     return [{ name: "rights", verdict: "warning", detail }];
+  }
+
+  /** A query with a row if the open transaction is a convoy whose notifications would not arrive as its members' own. */
+  get convoyObstacle(): string {
+    // Another participant may be the sender, and this one lack the right to read the table.
+    return this.isSender ? EQUAL_ONES : UNREAD_ONES;
   }
 
   async send(run: RunStatements): Promise<boolean> {

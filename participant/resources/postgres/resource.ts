@@ -16,6 +16,7 @@ import { postgres, type IsolationName } from "../../../runtime/sql/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { deleteMarks } from "./by-key.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";
+import { convoysOf } from "./convoys.ts";
 import { guard } from "./guard.ts";
 import {
   findingsIn,
@@ -31,8 +32,8 @@ import {
 import { PostgresNotifications } from "./notifications.ts";
 import { postgresReports } from "./reports.ts";
 import { finishAsOwner, SHOW_ROLE, takeoverRightsOf } from "./roles.ts";
+import { SequenceValues } from "./sequences.ts";
 import { Translator } from "./statements.ts";
-import { TRIGGER } from "./ticket-functions.ts";
 import { PostgresTickets } from "./tickets.ts";
 
 const MARK = "INSERT INTO nemcon.marks VALUES ($1, $2)";
@@ -42,10 +43,6 @@ const RESET = [reused("RESET ALL"), reused("RESET SESSION AUTHORIZATION"), reuse
 const FIRE_DEFERRED = reused("SET CONSTRAINTS ALL IMMEDIATE");
 /** A temporary table would hide a table of the same name from the session's later branches. */
 const DISCARD = reused("DISCARD TEMP");
-/** In a convoy, what is deferred would be checked, or fire, after the later members. */
-const DEFERRABLE = reused(
-  `SELECT tgrelid::regclass || ' has a deferrable constraint' FROM pg_trigger WHERE tgdeferrable AND tgname <> '${TRIGGER}' LIMIT 1`,
-);
 /** Only the role that has logged in may signal its sessions, and not one that ALTER ROLE … SET role has given it. */
 const AS_LOGIN = statement("SELECT set_config('role', 'none', true)");
 /** A participant on a copy of the database has the same owner, and may be on the same server. */
@@ -115,6 +112,8 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
   let finishingAsOwner = Promise.resolve(false);
   const tickets = new PostgresTickets(options);
   const notifications = new PostgresNotifications();
+  const sequences = new SequenceValues();
+  const resetSession = (): ServerStatement[] => [...RESET, ...setAgain, ...sequences.after()];
   return {
     tickets,
     notifications,
@@ -138,6 +137,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
       server.isSerializable = settings["nemcon.isolation"] === "serializable";
       commits = ["off", "local"].includes(settings.synchronous_commit) ? "on" : settings.synchronous_commit;
       await run(statement("SELECT set_config('synchronous_commit', $1, false)", commits));
+      await sequences.inspect(run);
       const tables = await tablesOf(run);
       translator.guardedTables = tables.guarded;
       const unused = address.warnings.map((detail) => ({ name: "address", verdict: "warning", detail }) as const);
@@ -146,6 +146,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
         cannotPrepare: settings.max_prepared_transactions === "0" ? NO_PREPARE : null,
       };
     },
+    refresh: sequences.inspect,
     replication: replicationOf,
     takeoverRights: async (run, service) => {
       const rights = await rightsOf(run);
@@ -182,19 +183,21 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
     },
     cancel: (session) => [AS_LOGIN, statement(`SELECT pg_cancel_backend(${session})`)],
     terminate: (session) => [AS_LOGIN, statement(`SELECT pg_terminate_backend(${session})`)],
-    begin: (_, level = levelFor()) => [tagged("BEGIN", reused(`BEGIN ISOLATION LEVEL ${level.toUpperCase()}`))],
-    convoy: { between: () => [...RESET, ...setAgain], obstacle: () => DEFERRABLE },
+    begin: (_, level = levelFor(), first) => [
+      tagged("BEGIN", reused(`BEGIN ISOLATION LEVEL ${level.toUpperCase()}`)),
+      ...sequences.before(first),
+    ],
+    convoy: convoysOf(resetSession, sequences, notifications),
     // A rollback takes back what the branch has set. A commit would keep it, so it is undone before.
     mark: (_, transaction) => [
       FIRE_DEFERRED,
-      ...RESET,
-      ...setAgain,
+      ...resetSession(),
       DISCARD,
       tagged("INSERT 0 1", reused(MARK, owner, transaction)),
     ],
     prepare: (name) => tagged("PREPARE TRANSACTION", statement(`PREPARE TRANSACTION ${literal(name)}`)),
     commitOnePhase: () => tagged("COMMIT", reused("COMMIT")),
-    rollBack: async (run) => void (await run(statement("ROLLBACK"))),
+    rollBack: async (run) => void (await run(statement("ROLLBACK"), ...sequences.after())),
     finish: async (run, name, decision) => {
       const verb = decision === "commit" ? "COMMIT PREPARED" : "ROLLBACK PREPARED";
       const ending = tagged(verb, statement(`${verb} ${literal(name)}`));

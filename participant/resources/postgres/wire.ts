@@ -134,7 +134,11 @@ function bindMessage(values: readonly (string | Buffer | null)[], formats: reado
     ...contents.flatMap((bytes) => (bytes === null ? [int32(-1)] : [int32(bytes.length), bytes])),
     shorts([formats.length, ...formats]),
   ]);
-  return Buffer.concat([Buffer.from("B"), int32(body.length + 4), body]);
+  return message("B", body);
+}
+
+function message(type: string, body: Buffer): Buffer {
+  return Buffer.concat([Buffer.from(type), int32(body.length + 4), body]);
 }
 
 function shorts(numbers: readonly number[]): Buffer {
@@ -147,4 +151,20 @@ function int32(number: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeInt32BE(number);
   return bytes;
+}
+
+/** By the name of a statement of nemcon's own, of which there are few. */
+const executions = new Map<string, Buffer>();
+
+/** The messages Bind and Execute for a named statement without parameters. Most statements of a convoy are such. */
+export function executionOf(name: string): Buffer {
+  const known = executions.get(name);
+  if (known !== undefined) return known;
+  // The portal has no name. There are no formats of parameters, no parameters, no formats of results, and no limit on rows.
+  const execution = Buffer.concat([
+    message("B", Buffer.concat([Buffer.from(`\0${name}\0`), shorts([0, 0, 0])])),
+    message("E", Buffer.concat([Buffer.from("\0"), int32(0)])),
+  ]);
+  executions.set(name, execution);
+  return execution;
 }

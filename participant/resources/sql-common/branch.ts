@@ -223,14 +223,17 @@ export class SqlBranch implements LockHolder {
       throw new Refusal("CANNOT_PREPARE", cannotPrepare);
     this.isLast = votes && cannotPrepare !== null;
     const prepares = votes && !this.isLast;
+    assert(convoy === undefined || (prepares && this.state === "none"), "a convoy's only call prepares its branch");
     const looksBack = this.state === "open" && statements[0]?.looksBack === true;
     const mayRepeat = this.state === "open" && statements.some(({ instead }) => instead !== undefined);
     const isUndoable = (isWork || mayRepeat) && !looksBack;
-    const before = looksBack ? [] : this.statementsBefore(isUndoable);
+    const before = looksBack ? [] : this.statementsBefore(isUndoable, statements[0]);
     this.isReleasable = isUndoable && statements.every(({ savepoint }) => savepoint === null);
     const after = isWork
       ? []
       : [...server.mark(this.name, this.transaction), ...(prepares ? [server.prepare(this.name)] : [])];
+    if (work.beforeBegin !== undefined) before.unshift(work.beforeBegin);
+    if (work.afterPrepare !== undefined) after.push(work.afterPrepare);
     this.state = "open";
     this.running = { sinceMs: performance.now(), isAtOnce: !isWork };
     const late = this.limitTime(convoy);
@@ -243,6 +246,7 @@ export class SqlBranch implements LockHolder {
       if (prepares) this.prepared();
       return resultsOf(operations, statements, work.results(all.slice(before.length)));
     } catch (error) {
+      if (hasFailedAfterPrepare(work, error)) this.prepared();
       if (isUndoable && this.state === "open")
         await connection
           .run(statement(`ROLLBACK TO SAVEPOINT nemcon_${this.savepoint}`))
@@ -265,19 +269,19 @@ export class SqlBranch implements LockHolder {
   }
 
   /** @param isUndoable the call gets a savepoint, so that the branch can go on after it has failed */
-  private statementsBefore(isUndoable: boolean): readonly ServerStatement[] {
+  private statementsBefore(isUndoable: boolean, first: CallerStatement | undefined): ServerStatement[] {
     const release = this.isReleasable ? [statement(`RELEASE SAVEPOINT nemcon_${this.savepoint}`)] : [];
     const local = this.owesLocal ? [statement(LOCAL_TRANSACTION.begin)] : [];
-    const before = this.state === "none" ? this.beginning() : [...release, ...local];
+    const before = this.state === "none" ? this.beginning(first) : [...release, ...local];
     this.owesLocal = false;
     this.savepoint += 1;
     return isUndoable ? [...before, statement(`SAVEPOINT nemcon_${this.savepoint}`)] : before;
   }
 
   /** A branch that begins again at another level has at most one savepoint, that of a service's local transaction. */
-  private beginning(): readonly ServerStatement[] {
+  private beginning(first: CallerStatement | undefined): ServerStatement[] {
     const savepoints = this.callersSavepoints.map(() => statement(LOCAL_TRANSACTION.begin));
-    return [...this.setting.server.begin(this.name, this.enlisted.level), ...savepoints];
+    return [...this.setting.server.begin(this.name, this.enlisted.level, first), ...savepoints];
   }
 
   /** Interactive transactions can wait for each other's connections at two participants, so their wait is limited. */
@@ -381,6 +385,12 @@ export class SqlBranch implements LockHolder {
     this.connection = null;
     if (connection !== null) void this.cancelling.then(() => this.setting.pool.giveBack(connection));
   }
+}
+
+/** An error without a statement has come after the last one's answer. */
+function hasFailedAfterPrepare({ afterPrepare }: ServerWork, error: unknown): boolean {
+  if (afterPrepare === undefined || !(error instanceof ServerRefusal)) return false;
+  return (error.statement ?? afterPrepare) === afterPrepare;
 }
 
 /** The results that the caller gets. @throws Refusal if a statement changed another number of rows than it should */

@@ -148,12 +148,14 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
       throw error;
     });
     this.server = { capacity: capacity ?? null, askedMs };
-    await this.warnOfReplication();
+    await this.refresh();
   }
 
-  private async warnOfReplication(): Promise<void> {
+  /** Looks at what can change while the participant is connected. */
+  private async refresh(): Promise<void> {
     const { server, warn } = this.options;
     try {
+      await server.refresh?.(this.ownership.run);
       for (const { detail } of (await server.replication?.(this.ownership.run)) ?? []) warn(detail);
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;

@@ -19,16 +19,28 @@ export interface ServerStatement {
    * on settings, which any earlier statement of a member may have changed.
    */
   readonly isFirstOfMember?: boolean;
+  /** It does no harm after a statement that has failed, so a driver sends it without waiting for that one's answer. */
+  readonly isSentEarly?: boolean;
+  /** Only on the first statement of a convoy's call. The driver ends the call where this finds an obstacle. */
+  readonly watch?: AnswerWatch;
   /** What the server must say that it has done, where it says so. */
   readonly tag?: string;
   /** Its result is the server's own reply. */
   readonly native?: NativeCommand | undefined;
 }
 
+/** Reads what a driver drops of the server's answers. */
+export interface AnswerWatch {
+  /** Takes all bytes of a call's answers. */
+  readonly onData: (chunk: Buffer) => void;
+  /** @param place of a member's statement that has its answer @returns why the convoy is refused; null: it goes on */
+  obstacleAt(place: number): string | null;
+}
+
 export interface CallerStatement extends ServerStatement {
   /** The first word, in upper case. */
   readonly verb: string;
-  /** Whether it may leave a lock or a variable in the session, which then serves no other transaction. */
+  /** Whether it may use state of the session that only a reset clears, such as a lock or a variable. */
   readonly changesSession: boolean;
   /** It was to lock what it reads, and does not. */
   readonly isUnlocked: boolean;
@@ -65,7 +77,10 @@ export class ServerRefusal extends Refusal {
 /** What the server runs for callers' statements. */
 export interface ServerWork {
   readonly statements: readonly ServerStatement[];
-  /** Picks the results of the callers' statements. @throws Refusal */
+  /** Run right before the branch begins, and right after its prepare. */
+  readonly beforeBegin?: ServerStatement | undefined;
+  readonly afterPrepare?: ServerStatement | undefined;
+  /** Picks the results of the callers' statements. @param all from those of `statements` on @throws Refusal */
   results(all: readonly OperationResult[]): readonly OperationResult[];
 }
 
@@ -185,6 +200,21 @@ export interface ServerNotifications {
   send(run: RunStatements): Promise<boolean>;
 }
 
+/**
+ * What keeps the members of a convoy apart. Each kind of state that a member can leave in its session or transaction is
+ * either cleared before the next member, or is an obstacle, for which the convoy is refused.
+ */
+export interface ServerConvoys {
+  /** Runs before the convoy's branch begins. */
+  beforeBegin?(): ServerStatement;
+  /** Runs between two members. @param next the first statement of the later one */
+  between(previous: readonly CallerStatement[], next: CallerStatement): readonly ServerStatement[];
+  /** Runs after the last member. A row of the last statement is an obstacle, in words. */
+  obstacles(): readonly ServerStatement[];
+  /** Finds an obstacle that the convoy's own snapshot may lack. It runs after the prepare, which keeps the convoy's locks. */
+  readonly lateObstacles?: ServerStatement;
+}
+
 /** A limited thing on a server. */
 export interface Capacity {
   readonly size: number;
@@ -249,6 +279,8 @@ export interface SqlServer {
 
   /** Looks at the server's version, settings and rights, and changes nothing there. Later connections follow it. */
   inspect(run: RunStatements): Promise<Inspection>;
+  /** Looks again at what a migration can change of that. It is called every few seconds. */
+  readonly refresh?: (run: RunStatements) => Promise<void>;
   /** Warnings about standbys and subscribers, which can come at any time. Absent: the server has none. */
   readonly replication?: (run: RunStatements) => Promise<Finding[]>;
   /** What this login lacks to take over from the replica that serves now, and that one from it. Absent: nothing. */
@@ -271,14 +303,9 @@ export interface SqlServer {
   cancel(session: number): readonly ServerStatement[];
   terminate(session: number): readonly ServerStatement[];
 
-  /** @param level from `levelFor`; default: the participant's */
-  begin(name: string, level?: IsolationName): readonly ServerStatement[];
-  /** What keeps the members of a convoy apart. */
-  readonly convoy: {
-    between(next: readonly CallerStatement[]): readonly ServerStatement[];
-    /** Runs after the last member. A row is the reason why that was not enough. */
-    obstacle(): ServerStatement;
-  };
+  /** @param level from `levelFor`; default: the participant's @param first the statement that follows */
+  begin(name: string, level?: IsolationName, first?: CallerStatement): readonly ServerStatement[];
+  readonly convoy: ServerConvoys;
   /** Ends the branch's work by inserting its mark. */
   mark(name: string, transaction: TransactionId): readonly ServerStatement[];
   prepare(name: string): ServerStatement;

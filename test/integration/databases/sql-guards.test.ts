@@ -216,7 +216,8 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   test("a constraint that can't be deferred is no obstacle to a convoy", async () => {
     const { server, run } = await participant();
     await sql("CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree)");
-    expect((await run(server.convoy.obstacle())).rows).toEqual([]);
+    expect((await run(...server.convoy.obstacles())).rows).toEqual([]);
+    expect((await run(server.convoy.lateObstacles!)).rows).toEqual([]);
   });
 
   test("a participant deletes only the marks that it names, and probes one that is there without an error", async () => {

@@ -237,11 +237,12 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   test("a member of a convoy sees no inserted id of another, and only a caller's variable is an obstacle", async () => {
     const { server, connect } = await participant();
     const { run, ask } = await connect("branches");
-    await ask("DO LAST_INSERT_ID(7)");
-    await run(...server.convoy.between([{ text: "DO 1" } as never, { text: "SELECT LAST_INSERT_ID()" } as never]));
-    expect([await ask("SELECT LAST_INSERT_ID()"), await ask(server.convoy.obstacle().text)]).toEqual([["0"], []]);
+    const obstacles = async () => (await run(...server.convoy.obstacles())).rows.flat();
+    await run(server.convoy.beforeBegin!(), statement("DO LAST_INSERT_ID(7)"));
+    await run(...server.convoy.between([{ text: "DO LAST_INSERT_ID(7)" } as never], { text: "DO 1" } as never));
+    expect([await ask("SELECT LAST_INSERT_ID()"), await obstacles()]).toEqual([["0"], []]);
     await ask("SET @tenant = 1");
-    expect(await ask(server.convoy.obstacle().text)).toEqual([expect.stringContaining("@tenant")]);
+    expect(await obstacles()).toEqual([expect.stringContaining("@tenant")]);
   });
 
   test("a server that becomes read-only is noticed", async () => {
