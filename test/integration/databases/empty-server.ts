@@ -39,8 +39,11 @@ async function emptyMariadb(server: DatabaseServer): Promise<void> {
       "",
       "SELECT CONCAT('KILL ', id) FROM information_schema.processlist WHERE db IS NOT NULL",
     );
-    const prepared = await server.sql("", "SET GLOBAL read_only = OFF", "XA RECOVER FORMAT = 'SQL'");
-    const endings = [...kills.flat(), ...prepared.map((row) => `XA ROLLBACK ${row[3]}`)];
+    const prepared = await server.sql("", "SET GLOBAL read_only = OFF", "XA RECOVER");
+    const xids = prepared.map(
+      ([, length, , data = ""]) => `'${data.slice(0, Number(length))}', '${data.slice(Number(length))}'`,
+    );
+    const endings = [...kills.flat(), ...xids.map((xid) => `XA ROLLBACK ${xid}`)];
     if (endings.length === 0) break;
     for (const text of endings) await server.sql("", text).catch(() => undefined);
   }
@@ -48,7 +51,7 @@ async function emptyMariadb(server: DatabaseServer): Promise<void> {
     "",
     `SELECT CONCAT('DROP DATABASE \`', schema_name, '\`') FROM information_schema.schemata
       WHERE schema_name NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')
-      UNION ALL SELECT CONCAT('DROP USER ', user) FROM mysql.global_priv WHERE host = '%'`,
+      UNION ALL SELECT CONCAT('DROP USER ', user) FROM mysql.user WHERE host = '%'`,
   );
   await server.sql("", ...drops.flat());
 }
