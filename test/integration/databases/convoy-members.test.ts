@@ -90,6 +90,18 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await expect.poll(step).toBe(1);
   });
 
+  test("a branch whose first statement locks a table reads what was committed while it waited", async () => {
+    const { alone } = participant({ isolation: "repeatable-read" });
+    await alone("SELECT 1");
+    const writer = await new Client(server.urlOf("shop")).connect();
+    onTestFinished(() => writer.end());
+    await writer.query("BEGIN; UPDATE account SET balance = 7 WHERE id = 1");
+    const vote = alone("LOCK account", "SELECT balance FROM account WHERE id = 1");
+    await expect.poll(() => sql("SELECT 1 FROM pg_locks WHERE NOT granted"), { interval: 5 }).toEqual(["1"]);
+    await writer.query("COMMIT");
+    expect(await vote).toEqual(["", "7"]);
+  });
+
   test("a convoy is refused if a member leaves a cursor open", async () => {
     const { convoy } = participant();
     expect(await convoy(["SELECT open_list(1)"], ["SELECT next_of_list()"])).toEqual(refusedFor("cursor list"));
