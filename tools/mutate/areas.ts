@@ -123,7 +123,7 @@ const nearestToSqlCommon = {
   branch: onServer("branch", "kept-session", "guarded-writes"),
   connections: onServer("branch"),
   continuity: onServer("continuity", "ownership"),
-  convoy: onServer("sql-database", "branch"),
+  convoy: onServer("sql-database", "branch", "convoy-members"),
   database: onServer("sql-database", "ownership"),
   "enlisted-branch": pure("enlisted-branch"),
   "lock-look": pure("lock-watch"),
@@ -142,6 +142,7 @@ const nearestToSqlCommon = {
 
 const nearestToMariadb = {
   address: pure("addresses"),
+  convoys: [...pure("convoys", "mariadb"), ...onServer("convoy-members")],
   failures: pure("failures", "mariadb"),
   guard: onServer("guarded-writes"),
   inspect: [...pure("inspect", "mariadb"), ...onServer("xa-guards", "binary-log")],
@@ -149,6 +150,7 @@ const nearestToMariadb = {
   replication: onServer("binary-log"),
   resource: [...pure("enlisted-branch"), ...onServer("xa-guards", "mariadb-session", "kept-session")],
   "schema-changes": onServer("kept-session"),
+  "session-watch": pure("session-watch", "mariadb"),
   statements: ofTranslation,
   values: [...pure("values", "mariadb"), ...onServer("mariadb-session")],
   "": onServer("mariadb-session"),
@@ -163,17 +165,21 @@ const ofRows = onSqlite("searches/earlier-rows", "searches/side-by-side", "searc
 const nearestToVotes = Object.fromEntries(
   Object.entries({
     "branches/execute": [
-      ...ofCalls("answers", "waits", "commits"),
-      ...onSqlite("interactive", "tables/keyed", "damaged"),
+      ...ofCalls("answers", "waits", "commits", "statements"),
+      ...onSqlite("tables/keyed", "damaged"),
       ...ofSchemas("beside-applications"),
     ],
     "branches/commit": [
       ...ofCalls("commits"),
-      ...onSqlite("damaged"),
-      ...ofSchemas("outside", "search-indexes", "beside-applications"),
+      ...onSqlite("damaged", "tables/keyed"),
+      ...ofSchemas("outside", "search-indexes"),
     ],
-    "branches/open": [...ofCalls("answers", "waits", "commits"), ...onSqlite("marks", "write-turns")],
-    "prepare/attempt": [...ofRows, ...ofCalls("answers", "waits", "statements")],
+    "branches/open": [...ofCalls("answers", "waits", "commits", "statements"), ...onSqlite("marks", "write-turns")],
+    "prepare/attempt": [
+      ...ofCalls("answers", "statements", "earlier-rows"),
+      ...onSqlite("searches/earlier-rows", "searches/side-by-side", "interactive", "marks"),
+      ...ofSchemas("beside-applications"),
+    ],
     "prepare/marks": onSqlite("marks"),
     "prepare/verdict": ofCalls("answers", "waits"),
     "prepare/earlier-rows": [...ofRows, ...ofCalls("earlier-rows"), ...ofSchemas("outside", "parent-keys")],
@@ -190,6 +196,19 @@ const nearestToVotes = Object.fromEntries(
     "statements/virtual-tables": ofSchemas("search-indexes", "used-tables", "application-schema"),
   }).map(([file, tests]) => [`${resources}/sqlite/${file}.ts`, tests]),
 );
+
+const ofMembers = onServer("convoy-members");
+
+const nearestToConvoys = {
+  "coordinator/convoys": ["acceptors", "convoys", "notices", "outcomes", "promises", "routes", "work"].map(
+    (name) => `test/coordinator/convoys/${name}.test.ts`,
+  ),
+  [`${resources}/sql-common/convoy.ts`]: [...ofMembers, ...onServer("branch")],
+  [`${resources}/postgres/convoys.ts`]: ofMembers,
+  [`${resources}/postgres/sequences.ts`]: ofMembers,
+  [`${resources}/mariadb/convoys.ts`]: [...pure("convoys", "mariadb"), ...ofMembers],
+  [`${resources}/mariadb/session-watch.ts`]: pure("session-watch", "mariadb"),
+};
 
 const ofReader = (...names: string[]): string[] => names.map((name) => `test/runtime/sql/${name}.test.ts`);
 
@@ -302,8 +321,14 @@ export const areas: Readonly<Record<string, Area>> = {
     reloaded: ["runtime/sql", "test/runtime/sql", "participant", `test/${resources}`, databases],
     hasCaches: true,
   },
+  convoys: {
+    sources: Object.keys(nearestToConvoys),
+    tests: [...new Set(Object.values(nearestToConvoys).flat())],
+    nearest: nearestToConvoys,
+    reloaded: ["coordinator", "test/coordinator", "participant", `test/${resources}`, databases],
+  },
   transactions: {
-    sources: ["coordinator/transactions", "coordinator/convoys", "runtime/timers/commit-groups.ts"],
+    sources: ["coordinator/transactions", "runtime/timers/commit-groups.ts"],
     tests: ["test/coordinator", "test/lab/testing/default-key-home.test.ts"],
     nearest: {
       "coordinator/transactions/homeless-keys": ["test/lab/testing/default-key-home.test.ts"],

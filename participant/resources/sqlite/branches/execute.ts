@@ -202,7 +202,6 @@ export class Executor {
     branch.mayRenumber &&= newRowsOf(schema, branch.changes).size > 0;
     if (branch.key !== null)
       branch.own = [...branch.own, usedKey(transaction, branch.key, Math.floor(this.tables.ageMs))];
-    this.open.branches.set(transaction, branch);
     const rank = this.tables.order.nextRank(branch.own);
     this.tables.order.voted(transaction, branch.own, rank);
     const redo = packRedo(branch.changes, this.open.lockTable.of(transaction), branch, branch.own, rank);
@@ -402,8 +401,7 @@ export class Executor {
     branch.lastChanges = done.lastChanges;
     branch.brokenKey = done.brokenKey;
     if (done.savepoints !== undefined) branch.savepoints = done.savepoints;
-    else if (branch.savepoints.length > 0 && own?.results.some((result) => result !== null) === true)
-      branch.savepoints = passed(branch.savepoints);
+    else if (own?.results.some((result) => result !== null) === true) branch.savepoints = passed(branch.savepoints);
     branch.seenAt = this.open.checkedAt;
     this.open.branches.set(transaction, branch);
     const result = packResults(own === null ? done.results : inOrder(own.results, done.results));

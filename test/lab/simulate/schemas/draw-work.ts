@@ -126,7 +126,7 @@ export class WorkDrawer {
   }
 
   private insertWithPointer(table: DrawnTable): DrawnStatement[] {
-    const key = this.keyFor(table);
+    const key = this.newKey(table);
     const place = this.random.pick(["last_insert_rowid()", `(SELECT rowid FROM ${table.name} WHERE id = '${key}')`]);
     return [this.insert(table, key), plain(`INSERT INTO ${table.name}_pointer VALUES (?, ${place})`, key)];
   }

@@ -11,8 +11,19 @@ const runs = Number(process.env["NEMCON_SCHEMAS_RUNS"] ?? byTier({ quick: 4, ci:
 
 /** What the runs have to meet, or they prove less than this file says. */
 const COVERED = [
-  ...["committed", "aborted after a yes", "crowded turn", "lock wait", "wound", "foreign key", "check", "expectation"],
-  ...["full disk", "repeated write", "restart in doubt", "outside write", "lost to an outside write"],
+  "committed",
+  "aborted after a yes",
+  "crowded turn",
+  "lock wait",
+  "wound",
+  "foreign key",
+  "check",
+  "expectation",
+  "full disk",
+  "repeated write",
+  "restart in doubt",
+  "outside write",
+  "lost to an outside write",
 ];
 
 test("no transaction sees or commits anything of one that aborts", { timeout: 3_600_000 }, async () => {

@@ -90,3 +90,12 @@ test("an outside write that brings a damaged page to light raises an alarm that 
   expect(voteOf(at.prepare(id(2), sql("UPDATE item SET name = 'whole' WHERE id = 7")))).toBe("yes");
   expect(at.alarms).toMatchObject([{ detail: expect.stringMatching(/^What .* page that can't be read \(.*\)\.$/) }]);
 });
+
+test("a working branch whose page is found damaged is told so, and can't go on", () => {
+  const at = rows();
+  at.work(id(1), 1, sql("UPDATE item SET name = 'late' WHERE id = 100"));
+  damage(at);
+  at.outside("UPDATE item SET name = 'other' WHERE id = 7");
+  const answer = at.work(id(1), 2, sql("SELECT name FROM item WHERE id = 7"));
+  expect(answer).toMatchObject({ reason: "RESOURCE_FAILED", usable: false });
+});

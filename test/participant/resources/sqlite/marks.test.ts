@@ -83,3 +83,15 @@ test("a reader of the ids above its last one waits for a lower id, if it reads w
   bench.run(id(2), sql(INSERT));
   expect(voteOf(bench.work(id(3), 1, sql("SELECT id FROM Sale WHERE id > 10"), true))).toBe("blocked");
 });
+
+test("an automatic id passes the highest mark of the others, whichever branch has it", () => {
+  const bench = openBench(SCHEMA);
+  for (const mark of [30, 20]) bench.work(id(mark), 1, sql(`INSERT INTO Sale VALUES (${mark}, NULL)`));
+  expect(resultsOf(bench.work(id(40), 1, sql(INSERT)))[0]!.rows.join()).toBe("31");
+});
+
+test("ROLLBACK TO takes the branch's own mark back", () => {
+  const bench = openBench(SCHEMA);
+  bench.work(id(1), 1, sql("SAVEPOINT s", INSERT));
+  expect(resultsOf(bench.work(id(1), 2, sql("ROLLBACK TO s", INSERT)))[1]!.rows.join()).toBe("11");
+});

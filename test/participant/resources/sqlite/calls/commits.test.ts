@@ -1,15 +1,17 @@
 /** Votes are confirmed, and commits applied, inside the journal's transaction. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { FileWatch } from "../../../../../participant/resources/sqlite/branches/file-watch.ts";
+import { OpenBranches } from "../../../../../participant/resources/sqlite/branches/open.ts";
+import { SqliteTables } from "../../../../../participant/tables/sqlite/tables.ts";
 import { type Bench, describeAnswer, id, redoOf, sql, voteOf } from "../bench.ts";
-import { openBench } from "../open-bench.ts";
-import { add, callOf, keyed, openIn, prepare, read, send, SHOP, work } from "./shop.ts";
+import { add, callOf, keyed, openIn, openShop, prepare, read, send, work } from "./shop.ts";
 
 const messages = (bench: Bench): string[] =>
   bench.resource.tables.topics.read({ topic: "t", lane: 0, lanes: 1 }, 0, 9).messages.map(({ body }) => body);
 
 test("a branch is prepared only once its vote is confirmed, and can't commit before", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   bench.resource.execute([callOf("prepare", 2, add(1)), callOf("prepare", 1, add(1, "checked"))]);
   work(bench, 3, add(2));
   expect(openIn(bench)).toEqual(["1 voting 1", "2 voting 1", "3 active 1"]);
@@ -19,7 +21,7 @@ test("a branch is prepared only once its vote is confirmed, and can't commit bef
 });
 
 test.each([add(1), add(1, "checked")])("a prepared row is guarded until its end: $statement", (operation) => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   const write = () => bench.outsideRun(operation.statement, []);
   for (const [number, end] of [
     [1, "commit"],
@@ -33,7 +35,7 @@ test.each([add(1), add(1, "checked")])("a prepared row is guarded until its end:
 });
 
 test("a single update whose row is changed just before its vote says no", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   bench.beforeVote = () => bench.outside("UPDATE stock SET n = 5 WHERE id = 1");
   const votes = bench.vote([callOf("prepare", 1, add(1)), callOf("prepare", 2, add(2))]);
   expect(votes.map(describeAnswer)).toEqual([expect.stringMatching(/^CONFLICT: Someone outside/), "yes"]);
@@ -41,8 +43,10 @@ test("a single update whose row is changed just before its vote says no", () => 
 });
 
 test("a single update that has become an ordinary branch still locks only its row", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   prepare(bench, 1, add(1));
+  expect(bench.resource.locks(id(1))).toHaveLength(2);
+  expect(bench.resource.keyOf(id(1))).toBeNull();
   bench.outside("INSERT INTO checked (n) VALUES (1)");
   const search = (n: number) => voteOf(prepare(bench, 2, sql(`SELECT id FROM stock WHERE n = ${n}`)));
   expect([search(7), search(1)]).toEqual(["read-only", "CONFLICT"]);
@@ -50,7 +54,7 @@ test("a single update that has become an ordinary branch still locks only its ro
 });
 
 test("a transaction whose vote has lost to another program runs again under the write lock", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   bench.beforeVote = () => bench.outside("UPDATE stock SET n = n + 5 WHERE id = 1");
   prepare(bench, 1, add(1));
   bench.vote([{ ...callOf("prepare", 2, add(2)), began: 1 }]);
@@ -58,7 +62,7 @@ test("a transaction whose vote has lost to another program runs again under the 
 });
 
 test("messages follow the order of the votes, and no vote that is taken back holds them up", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   bench.beforeVote = () => bench.outside("UPDATE stock SET n = 5 WHERE id = 1");
   expect(voteOf(prepare(bench, 1, [...read(1), ...send(1)]))).toBe("CONFLICT");
   const redos = Object.fromEntries(
@@ -75,7 +79,7 @@ test("messages follow the order of the votes, and no vote that is taken back hol
 });
 
 test("changes of nemcon's own tables are reported once, after their write", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   bench.run(id(1), add(1));
   expect(bench.tableChanges).toEqual([]);
   prepare(bench, 2, send(1));
@@ -90,7 +94,7 @@ test("changes of nemcon's own tables are reported once, after their write", () =
 });
 
 test("an abort that frees a waiting message is reported", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   for (const number of [1, 2]) prepare(bench, number, send(number));
   bench.commit(id(2));
   const { length } = bench.tableChanges;
@@ -99,7 +103,7 @@ test("an abort that frees a waiting message is reported", () => {
 });
 
 test("one write answers its commits and aborts in their order, and ends each branch once", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   for (const number of [1, 2, 3]) prepare(bench, number, [...add(number), ...send(number)]);
   expect(bench.end([id(1), "abort"], [id(2), "commit"], [id(3), "abort"])).toEqual([
     null,
@@ -113,7 +117,7 @@ test("one write answers its commits and aborts in their order, and ends each bra
 });
 
 test("a write that the full disk repeats guards the same rows", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   bench.isFull = true;
   prepare(bench, 1, add(1, "checked"));
   expect(bench.outsideRun("DELETE FROM checked", [])).toMatch(/^Refused by nemcon/);
@@ -122,7 +126,7 @@ test("a write that the full disk repeats guards the same rows", () => {
 test.each(["stock", "checked"])(
   "a row of %s that another program has changed is not overwritten, without guards",
   (table) => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     bench.outsideWrites = "detected";
     bench.restart();
     bench.isFull = true;
@@ -139,7 +143,7 @@ test.each(["stock", "checked"])(
 );
 
 test("a single update commits into a table that has got a column since its vote", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   prepare(bench, 1, add(1));
   bench.outside("ALTER TABLE stock ADD COLUMN note DEFAULT 'new'");
   bench.commit(id(1));
@@ -147,13 +151,13 @@ test("a single update commits into a table that has got a column since its vote"
 });
 
 test("a key stays known over a restart", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   bench.restart({ [id(1)]: redoOf(prepare(bench, 1, add(1, "checked"), { heading: keyed("a") })) });
   expect(bench.resource.keyOf(id(1))).toMatchObject({ key: "a" });
 });
 
 test("two redos that lock one row are no state to serve from, and two that search one table are", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   const redoWith = (statement: string): Uint8Array => {
     const redo = redoOf(prepare(bench, 1, sql(statement)));
     bench.abort(id(1));
@@ -173,7 +177,7 @@ test.each([
 ])(
   "writers that take turns find what they need of a branch that %s, also after a restart",
   (_, operations, options, held) => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     const redo = redoOf(prepare(bench, 1, operations, options));
     const count = () => bench.rows("SELECT count(*) FROM nemcon_held")[0]![0];
     expect(count()).toBe(held);
@@ -186,8 +190,43 @@ test.each([
 );
 
 test("a branch commits although a migration has dropped a table that it has read", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   prepare(bench, 1, [...read(1, "checked"), ...add(1)], { heading: keyed("a") });
   bench.outside("DROP TABLE checked");
   expect(bench.commit(id(1))).toMatchObject([{ outcome: "ok" }]);
+});
+
+test("without outside writes, a vote and a commit try nothing out, and leave nemcon's own tables alone", () => {
+  const bench = openShop();
+  const spies = [
+    vi.spyOn(OpenBranches.prototype, "settleUpdates"),
+    vi.spyOn(FileWatch.prototype, "renumber"),
+    vi.spyOn(SqliteTables.prototype, "apply"),
+  ];
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+  const scripts = vi.spyOn(bench.journal, "exec");
+  bench.vote([callOf("prepare", 1, add(1)), callOf("prepare", 2, add(1, "checked"))]);
+  bench.commit(id(1), id(2));
+  expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 0]);
+  expect(scripts.mock.calls.flat().filter((script) => script.includes("SAVEPOINT"))).toEqual([]);
+  expect(bench.rows("SELECT stock.n, checked.n FROM stock JOIN checked USING (id) WHERE id = 1").join()).toBe("1,1");
+});
+
+test("an abort reads no schema, which a migration may be changing", () => {
+  const bench = openShop();
+  prepare(bench, 1, add(1, "checked"));
+  bench.outside("CREATE TABLE more (n)");
+  const looks = vi.spyOn(FileWatch.prototype, "forApply");
+  onTestFinished(() => looks.mockRestore());
+  expect(bench.resource.apply([{ ...callOf("prepare", 1, null), request: { act: "abort" } }])).toEqual([null]);
+  expect(looks).not.toHaveBeenCalled();
+});
+
+test("a commit that the full disk repeats frees its rows, and its message follows the earlier ones", () => {
+  const bench = openShop();
+  for (const number of [1, 2]) prepare(bench, number, [...add(number, "checked"), ...send(number)]);
+  bench.commit(id(1));
+  bench.isFull = true;
+  bench.commit(id(2));
+  expect([bench.outsideRun("DELETE FROM checked", []), messages(bench)]).toEqual([null, ["1", "2"]]);
 });

@@ -13,6 +13,7 @@ import { prepare, work } from "./shop.ts";
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, tag UNIQUE); INSERT INTO p VALUES (1, 'a'), (2, 'b'), (5, 'e');
   CREATE TABLE c (id INTEGER PRIMARY KEY, p INTEGER REFERENCES p); CREATE TABLE t (id INTEGER PRIMARY KEY, tag UNIQUE, n);
   INSERT INTO t VALUES (1, 'a', 0), (2, 'b', 0), (5, 'e', 0); CREATE TABLE w (id INTEGER PRIMARY KEY, n) WITHOUT ROWID;
+  CREATE TABLE late (id INTEGER PRIMARY KEY, p INTEGER REFERENCES p DEFERRABLE INITIALLY DEFERRED);
   CREATE TABLE k (id TEXT PRIMARY KEY, tag UNIQUE)`;
 const EDITS = "UPDATE t SET n = 1";
 const OTHER = "INSERT INTO w VALUES (1, 0)";
@@ -23,7 +24,7 @@ function open(recursiveTriggers: "on" | "off" = "on"): Bench {
   const bench = new Bench(script, "alone", "refused", { recursiveTriggers });
   onTestFinished(() => bench.close());
   // New guard triggers count as an outside write, after which a branch gets all its rows back.
-  bench.run(id(9), sql("SELECT 1 FROM p, c, t, w, k"));
+  bench.run(id(9), sql("SELECT 1 FROM p, c, t, w, k, late"));
   return bench;
 }
 
@@ -102,6 +103,30 @@ test.each([
   ["several rows", "REPLACE INTO t VALUES (9, 'z', 0), (10, 'y', 0)", ["t5", "t1 t2 t5"]],
 ])("without recursive triggers, a REPLACE of %s gets the rows that it may have removed", (_, statement, runs) => {
   expect(runsOf(open("off"), [OTHER, EDITS], [statement])).toEqual(runs);
+});
+
+test("a call that keeps missing rows gets all of them in its fourth run", () => {
+  const earlier = [
+    "UPDATE t SET tag = upper(tag)",
+    "INSERT INTO t VALUES (6, 'f', 0)",
+    "INSERT INTO k VALUES ('q', 'x')",
+  ];
+  const upserts = ["A", "B", "E", "f"].map((tag) => `INSERT OR IGNORE INTO t VALUES (0, '${tag}', 0)`);
+  expect(runsOf(open(), earlier, upserts)).toEqual(["t6", "t1 t6", "t1 t2 t6", "k1 t1 t2 t5 t6"]);
+});
+
+test("a failure, and a deferred key that seems broken, are checked with all rows", () => {
+  const bench = open();
+  expect(runsOf(bench, [EDITS], ["INSERT INTO late VALUES (1, 9)"])).toEqual(["", "t1 t2 t5"]);
+  bench.abort(id(1));
+  work(bench, 1, sql("INSERT INTO p VALUES (7, NULL)", "UPDATE t SET n = 1 WHERE id = 1"));
+  expect(describeAnswer(work(bench, 1, sql("INSERT INTO late VALUES (1, 3 + 4)")))).toBe("ok");
+  expect(describeAnswer(prepare(bench, 1, null))).toBe("yes");
+});
+
+test("a join follows the branch's own values", () => {
+  const earlier = ["INSERT INTO c VALUES (1, 2), (2, 1)", "UPDATE p SET tag = upper(tag)"];
+  expect(runsOf(open(), earlier, ["SELECT p.tag FROM c JOIN p ON p.id = c.p WHERE c.id = 1"])).toEqual(["c1 p2"]);
 });
 
 test("without recursive triggers, an insert of several rows needs no more than with them", () => {

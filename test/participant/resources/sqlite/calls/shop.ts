@@ -1,14 +1,40 @@
 /** A small file, and calls with all that the engine puts into them. */
 
+import type { SqliteSettings } from "../../../../../participant/resources/sqlite/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../../../../runtime/engine/index.ts";
 import { type BranchOperation, packWork, withHeading, type WorkHeading } from "../../../../../runtime/values/index.ts";
 import { type Bench, id, sql } from "../bench.ts";
+import { openBench } from "../open-bench.ts";
 
 /** Statements on `stock` are planned, and those on `checked` are tried out. */
 export const SHOP = `CREATE TABLE stock (id INTEGER PRIMARY KEY, n INTEGER); INSERT INTO stock VALUES (1, 0), (2, 0), (3, 0);
   CREATE TABLE checked (id INTEGER PRIMARY KEY, n INTEGER CHECK (n < 100), tag UNIQUE); INSERT INTO checked VALUES (1, 0, 'a'), (2, 0, 'b');
   CREATE TABLE sale (id INTEGER PRIMARY KEY, item INTEGER REFERENCES stock);
   CREATE TABLE late (id INTEGER PRIMARY KEY, item INTEGER REFERENCES stock DEFERRABLE INITIALLY DEFERRED)`;
+
+/** Opens a file whose tables have their guards. New guards count as an outside write, which would hide the usual way. */
+export function openShop(script = SHOP, settings: SqliteSettings = {}): Bench {
+  const bench = openBench(script, settings);
+  const tables = bench.rows(
+    "SELECT name FROM pragma_table_list WHERE type = 'table' AND name NOT LIKE 'nemcon%' AND name NOT LIKE 'sqlite%'",
+  );
+  bench.run(id(0), sql(`SELECT 1 FROM ${tables.join()}`));
+  Object.assign(bench.resource.ways, { planned: 0, alone: 0 });
+  bench.resource.hasReleased();
+  return bench;
+}
+
+/** Lets another program act once within the next turn, after its snapshot has begun. */
+export function duringTurn(bench: Bench, act: () => void): void {
+  let isDue = true;
+  Object.defineProperty(bench, "shortage", {
+    get: () => {
+      if (isDue) act();
+      isDue = false;
+      return null;
+    },
+  });
+}
 
 export const add = (row: number, table = "stock") => sql(`UPDATE ${table} SET n = n + 1 WHERE id = ${row}`);
 export const read = (row: number, table = "stock") => sql(`SELECT n FROM ${table} WHERE id = ${row}`);

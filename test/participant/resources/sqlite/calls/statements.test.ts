@@ -5,8 +5,7 @@ import { WorkConnection } from "../../../../../participant/resources/sqlite/prep
 import { LockTable } from "../../../../../participant/resources/sqlite/rows/locks.ts";
 import { limits } from "../../../../../runtime/values/index.ts";
 import { type Bench, describeAnswer, id, resultsOf, type Sql, sql, voteOf } from "../bench.ts";
-import { openBench } from "../open-bench.ts";
-import { add, callOf, native, prepare, read, SHOP, work } from "./shop.ts";
+import { add, callOf, native, openShop, prepare, read, SHOP, work } from "./shop.ts";
 
 const MORE = `${SHOP}; CREATE TABLE clustered (id PRIMARY KEY) WITHOUT ROWID; CREATE TABLE logged (id INTEGER PRIMARY KEY, seen);
   CREATE VIEW entry AS SELECT 1 AS n; CREATE TRIGGER enters INSTEAD OF INSERT ON entry BEGIN INSERT INTO logged VALUES (70, 0); END`;
@@ -23,9 +22,11 @@ test.each([
   ["an INSERT without rows", "INSERT INTO checked SELECT 9, 0, NULL WHERE 0"],
   ["an INSERT into a table without rowids", "INSERT INTO clustered SELECT 1"],
   ["an INSERT into a view", "INSERT INTO entry VALUES (1)"],
+  ["an INSERT into a view whose trigger has an upsert", "INSERT OR IGNORE INTO entry VALUES (1)"],
+  ["a DELETE", "DELETE FROM checked WHERE id = 2"],
   ["an UPDATE", "UPDATE checked SET n = 1 WHERE id = 1"],
 ])("%s leaves the branch's last rowid, and does not take another branch's", (_, statement) => {
-  const bench = openBench(MORE);
+  const bench = openShop(MORE);
   work(bench, 1, sql("INSERT INTO checked VALUES (7, 0, NULL)"));
   work(bench, 2, sql("INSERT INTO late SELECT 8, NULL"));
   expect(voteOf(work(bench, 1, sql(statement)))).toBe("ok");
@@ -34,7 +35,7 @@ test.each([
 });
 
 test("changes() starts at 0, and total_changes() is refused once an earlier call has written", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 2, sql("UPDATE checked SET n = 1"));
   expect(lastOf(bench, 1, "SELECT changes(), total_changes() >= 0")).toBe("0,1");
   work(bench, 1, add(1));
@@ -42,7 +43,7 @@ test("changes() starts at 0, and total_changes() is refused once an earlier call
 });
 
 test("a statement that is tried out has the rowids and the head of a planned one", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   const insert = "INSERT INTO checked (n) VALUES (0) RETURNING id";
   expect([1, 2].map((number) => lastOf(bench, number, insert))).toEqual(["3", "4"]);
   const [plain, enlisted] = [sql, native].map((form) => resultsOf(work(bench, 3, form("SELECT 5 AS n")))[0]!);
@@ -50,7 +51,7 @@ test("a statement that is tried out has the rowids and the head of a planned one
 });
 
 test("an expectation and a read for an update hold in a statement that is tried out", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   expect(voteOf(work(bench, 1, sql(["UPDATE checked SET n = 1", [], 1])))).toBe("EXPECTATION_FAILED");
   bench.abort(id(1));
   const scan = sql("SELECT n FROM stock WHERE id = 1 OR id = 2");
@@ -60,7 +61,7 @@ test("an expectation and a read for an update hold in a statement that is tried 
 });
 
 test("an unmet expectation locks only the rows that were searched, and an error of SQLite all rows", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 1, sql(["SELECT id FROM stock WHERE n = 5", [], 1]));
   expect(voteOf(prepare(bench, 2, add(1)))).toBe("yes");
   bench.commit(id(2));
@@ -69,38 +70,43 @@ test("an unmet expectation locks only the rows that were searched, and an error 
 });
 
 test("a failed call locks the tables that it writes, and not those that it has read by key", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 1, [...read(1), ...sql("INSERT INTO sale VALUES (1, 1), (1, 1)")]);
   expect(voteOf(prepare(bench, 2, add(2)))).toBe("yes");
   expect(voteOf(prepare(bench, 3, sql("INSERT INTO sale VALUES (6, NULL)")))).toBe("CONFLICT");
 });
 
 test("a function runs once, with all earlier rows, and its failure waits for the row that it has changed", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   let runs = 0;
   bench.define({
-    total: {
+    takes: {
       run: (branch) => {
         runs += 1;
-        return branch.sql("SELECT total(n) FROM stock");
+        return branch.sql("INSERT OR IGNORE INTO checked VALUES (5, 0, 'c') RETURNING id");
       },
     },
     refuses: {
       run: (branch) => {
-        branch.sql("INSERT INTO checked VALUES (9, 0, NULL)");
+        branch.sql("INSERT INTO late SELECT 9, NULL");
         throw new Error("no");
       },
     },
   });
   const call = (name: string) => [{ kind: "call", name, arguments: {} } as const];
-  work(bench, 1, add(1));
-  expect([resultsOf(work(bench, 1, [...read(2), ...call("total")]))[1]!.rows, runs]).toEqual([[[1]], 1]);
-  work(bench, 1, sql("INSERT INTO checked VALUES (9, 0, NULL)"));
+  work(bench, 1, sql("UPDATE checked SET tag = 'c' WHERE id = 1"));
+  expect([resultsOf(work(bench, 1, [...read(2), ...call("takes")]))[1]!.rows, runs]).toEqual([[], 1]);
+  work(bench, 1, sql("INSERT INTO late VALUES (9, NULL)"));
   expect(voteOf(work(bench, 2, call("refuses"), { mayWait: true }))).toBe("blocked");
 });
 
+test("the results of one call share one limit", () => {
+  const large = `SELECT zeroblob(${Math.floor(limits.resultBytesPerBranch * 0.6)})`;
+  expect(voteOf(work(openShop(), 1, sql(large, large)))).toBe("LIMIT_EXCEEDED");
+});
+
 test("the results of a run that is repeated count once", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 1, sql("UPDATE checked SET tag = 'c' WHERE id = 1"));
   const large = `SELECT zeroblob(${Math.floor(limits.resultBytesPerBranch * 0.6)})`;
   expect(voteOf(work(bench, 1, sql(large, "UPDATE checked SET tag = 'a' WHERE id = 2")))).toBe("ok");
@@ -112,10 +118,10 @@ test("the watch for long statements is told the texts of a call", () => {
     watched.push(text);
     return run();
   };
-  const bench = openBench(SHOP, { watch } as object);
+  const bench = openShop(SHOP, { watch } as object);
   bench.define({ nothing: { run: () => undefined } });
   work(bench, 1, [...sql("SELECT 1"), { kind: "call", name: "nothing", arguments: {} }]);
-  expect(watched).toEqual(["SELECT 1; shop.nothing"]);
+  expect(watched.at(-1)).toBe("SELECT 1; shop.nothing");
 });
 
 function plant<Owner, Name extends keyof Owner>(owner: Owner, name: Name, fault: Owner[Name]): void {
@@ -130,7 +136,7 @@ test.each([
   ["finds", "INSERT INTO checked VALUES (9, 0, NULL)", "UPDATE checked SET n = 1 WHERE id = 9"],
   ["misses", "DELETE FROM checked WHERE id = 1", "INSERT INTO checked VALUES (1, 7, NULL)"],
 ])("the process stops if a statement %s a row as another branch has left it", (_, first, second) => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   plant(WorkConnection.prototype, "undoing", function (this: WorkConnection, run) {
     this.isInCall = true;
     return run();
@@ -140,7 +146,7 @@ test.each([
 });
 
 test("the process stops if a branch would vote for a row that it has not locked", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 1, add(2, "checked"));
   plant(LockTable.prototype, "take", () => []);
   expect(() => prepare(bench, 1, add(1, "checked"))).toThrow("the locks of a redo cover all its rows");

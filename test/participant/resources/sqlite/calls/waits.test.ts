@@ -3,8 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { RUNS_ONCE } from "../../../../../runtime/values/index.ts";
 import { describeAnswer, id, redoOf, sql, voteOf } from "../bench.ts";
-import { openBench } from "../open-bench.ts";
-import { add, callOf, keyed, openIn, prepare, read, SHOP, work } from "./shop.ts";
+import { add, callOf, keyed, openIn, openShop, prepare, read, SHOP, work } from "./shop.ts";
 
 const WAITS = { mayWait: true };
 
@@ -13,7 +12,7 @@ describe.each([
   ["more", [...add(1), ...read(2)]],
 ])("a younger holder whose vote has brought %s", (_, operations) => {
   test.each(["at once", "after an outside write", "after a restart"])("is waited for only briefly, %s", (when) => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     const redo = redoOf(prepare(bench, 5, operations));
     if (when === "after a restart") bench.restart({ [id(5)]: redo });
     if (when === "after an outside write") bench.outside("INSERT INTO checked (n) VALUES (1)");
@@ -25,7 +24,7 @@ describe.each([
 });
 
 test("a younger holder whose work came before its vote is waited for", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 5, add(1));
   prepare(bench, 5, null);
   expect(prepare(bench, 4, add(1), WAITS)).toEqual({ kind: "blocked", by: [id(5)], isBrief: false });
@@ -33,7 +32,7 @@ test("a younger holder whose work came before its vote is waited for", () => {
 });
 
 test("younger holders that work give way with all their rows, and hear to whom", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   for (const number of [5, 6]) work(bench, number, [...read(1), ...add(number - 3)]);
   expect(voteOf(work(bench, 4, add(1)))).toBe("ok");
   expect(openIn(bench)).toEqual(["4 active 1", "5 active 0", "6 active 0"]);
@@ -42,7 +41,7 @@ test("younger holders that work give way with all their rows, and hear to whom",
 });
 
 test("a waiting call runs again only once the locks that it lacked are free", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 1, add(1, "checked"));
   const call = callOf("work", 2, add(1, "checked"), WAITS);
   const answer = () => voteOf(bench.resource.execute([call])[0]!);
@@ -52,7 +51,7 @@ test("a waiting call runs again only once the locks that it lacked are free", ()
 });
 
 test("the end of a single update lets waiting calls run again", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   prepare(bench, 1, add(1));
   expect(bench.resource.hasReleased()).toBe(false);
   bench.commit(id(1));
@@ -60,7 +59,7 @@ test("the end of a single update lets waiting calls run again", () => {
 });
 
 test("a key in use is told apart from a lock of nemcon's own tables", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   const lease = [{ kind: "lease", lock: "l", holder: "h", keepMs: 1, token: 0 } as const];
   work(bench, 1, lease, { heading: keyed("a", "") });
   expect(voteOf(work(bench, 2, lease))).toBe("CONFLICT");
@@ -71,14 +70,14 @@ describe("a transaction that nobody can run again", () => {
   const once = (row: number) => sql(`${RUNS_ONCE} UPDATE stock SET n = n + 1 WHERE id = ${row}`);
 
   test("is waited for by older ones, also after further calls", () => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     work(bench, 5, once(1));
     work(bench, 5, read(2));
     expect(work(bench, 4, add(1), WAITS)).toEqual({ kind: "blocked", by: [id(5)], isBrief: false });
   });
 
   test("gives way in a cycle of waits, which the call that closes it reports", () => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     work(bench, 3, add(3));
     work(bench, 4, add(2));
     work(bench, 5, once(1));
@@ -91,7 +90,7 @@ describe("a transaction that nobody can run again", () => {
   });
 
   test("does not give way for a wait that is over", () => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     work(bench, 4, add(2));
     work(bench, 5, once(1));
     work(bench, 5, add(2), WAITS);
@@ -113,7 +112,7 @@ describe("a failure that another branch may take away is a wait", () => {
     ["a child that it deletes", "DELETE FROM kept", "DELETE FROM stock WHERE id = 3"],
     ["a row that it changes", "UPDATE checked SET n = -5 WHERE id = 1", "UPDATE checked SET n = n + 100 WHERE id = 1"],
   ])("%s", (_, first, second) => {
-    const bench = openBench(`${SHOP}; CREATE TABLE named (name); CREATE UNIQUE INDEX lower ON named (lower(name));
+    const bench = openShop(`${SHOP}; CREATE TABLE named (name); CREATE UNIQUE INDEX lower ON named (lower(name));
       CREATE TABLE kept (item REFERENCES stock ON DELETE RESTRICT); INSERT INTO named VALUES ('ann'); INSERT INTO kept VALUES (3)`);
     work(bench, 1, sql(first));
     expect(prepare(bench, 2, sql(second), WAITS)).toMatchObject({ kind: "blocked", by: [id(1)] });
@@ -130,27 +129,27 @@ describe("a failure that another branch may take away is a wait", () => {
       "INSERT INTO checked VALUES (5, 0, 'a')",
     ],
   ])("and %s is a failure", (_, first, second) => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     work(bench, 1, sql(first));
     expect(voteOf(prepare(bench, 2, sql(second), WAITS))).toBe("CONSTRAINT");
   });
 
   test("and a unique value is a failure beside a delete in another table that the call writes", () => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     work(bench, 1, sql("DELETE FROM stock WHERE id = 3"));
     const operations = [...add(1), ...sql("INSERT INTO CHECKED VALUES (5, 0, 'a')")];
     expect(voteOf(prepare(bench, 2, operations, WAITS))).toBe("CONSTRAINT");
   });
 
   test("and a missing parent stays missing while the branch that heard of it is open", () => {
-    const bench = openBench(SHOP);
+    const bench = openShop();
     work(bench, 1, sql("INSERT INTO sale VALUES (1, 9)"));
     expect(voteOf(prepare(bench, 2, sql("INSERT INTO stock VALUES (9, 0)")))).toBe("CONFLICT");
   });
 });
 
 test("a conflict names its first lock, how many more there are, and all holders in their order", () => {
-  const bench = openBench(SHOP);
+  const bench = openShop();
   work(bench, 2, add(1));
   work(bench, 1, add(2));
   expect(describeAnswer(prepare(bench, 3, add(1)))).toContain(

@@ -4,13 +4,22 @@ import SqliteDatabase from "better-sqlite3";
 import { onTestFinished } from "vitest";
 import type { Changes, RowChange } from "../../../../../participant/resources/sqlite/rows/redo.ts";
 import { Rows } from "../../../../../participant/resources/sqlite/rows/rows.ts";
-import { readSchema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
+import { readSchema, type Schema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
 import type { SqlValue } from "../../../../../runtime/values/index.ts";
 
 type Values = readonly (string | number | null)[] | null;
 
-export function openMemory(script: string) {
+export interface Memory {
+  readonly db: SqliteDatabase.Database;
+  readonly schema: Schema;
+  readonly rows: Rows;
   /** The statements that have run since the script. */
+  readonly ran: readonly string[];
+  readonly changesOf: (rows: readonly RowChange[], marks?: Readonly<Record<string, bigint>>) => Changes;
+  readonly look: (query: string) => string;
+}
+
+export function openMemory(script: string): Memory {
   const ran: string[] = [];
   const db = new SqliteDatabase(":memory:", { verbose: (text) => ran.push(String(text)) });
   onTestFinished(() => void db.close());

@@ -1,7 +1,7 @@
 /** A search index follows its table at the commit, and every other write to a virtual table is refused. */
 
-import { expect, onTestFinished, test } from "vitest";
-import { Bench, describeAnswer, id, redoOf, sql } from "../bench.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Bench, describeAnswer, id, redoOf, sql, voteOf } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 import { openMemory } from "../rows/memory.ts";
 
@@ -75,6 +75,44 @@ test.each(["", "INSERT INTO author VALUES (2, 'Bob')"])(
     expect(bench.rows("SELECT high FROM box ORDER BY id")).toEqual([[1], [5]]);
   },
 );
+
+const BOXES =
+  TABLES +
+  on("INSERT", "INSERT INTO box VALUES (new.id, 0, new.size);") +
+  on("DELETE", "DELETE FROM box WHERE id = old.id;");
+
+test("a branch that an index refuses alone takes no later one of its turn along", () => {
+  const works = [-1, 1].map((size) => sql(`INSERT INTO note (size) VALUES (${size})`));
+  const votes = openBench(BOXES).prepareAll(works.map((operations, at) => ({ transaction: id(at), operations })));
+  expect(votes.map(voteOf)).toEqual(["CONSTRAINT", "yes"]);
+});
+
+test("a row that an index refuses is a conflict if it was computed from a stale read", () => {
+  const bench = openBench(BOXES);
+  bench.beforeVote = () => bench.outside("UPDATE author SET name = 'Annabel'");
+  const insert = "INSERT INTO note (size) SELECT length(name) - 5 FROM author WHERE id = 1";
+  expect(voteOf(bench.prepare(id(1), sql(insert)))).toBe("CONFLICT");
+});
+
+test("a vote on other tables tries no index, whatever is prepared", () => {
+  const bench = openBench(BOXES);
+  bench.run(id(9), sql("SELECT 1 FROM author, note"));
+  for (const number of [1, 2]) bench.prepare(id(number), sql("INSERT INTO note (size) VALUES (1)"));
+  const scripts = vi.spyOn(bench.journal, "exec");
+  bench.prepare(id(3), sql("INSERT INTO author VALUES (2, 'Bob')"));
+  expect(scripts.mock.calls.flat().filter((script) => script.includes("SAVEPOINT"))).toEqual([]);
+});
+
+test("a prepared row still has its key in an index after another program has taken its hidden rowid", () => {
+  const bench =
+    openBench(`CREATE TABLE note (name TEXT PRIMARY KEY, place); CREATE VIRTUAL TABLE box USING rtree(id, low, high);
+    ${on("INSERT", "INSERT INTO box VALUES (new.place, 0, 1);")} ${on("DELETE", "DELETE FROM box WHERE id = old.place;")}`);
+  bench.prepare(id(1), sql("INSERT INTO note VALUES ('a', 7)"));
+  bench.beforeVote = () => bench.outside("INSERT INTO note VALUES ('own', 1)");
+  expect(describeAnswer(bench.prepare(id(2), sql("INSERT INTO note VALUES ('b', 7)")))).toMatch(
+    /^CONFLICT: A search index/,
+  );
+});
 
 test("an index that lacks a row gives a no vote, until it is rebuilt", () => {
   const bench = openBench(TABLES + ROW + on("INSERT", ADD) + on("DELETE", REMOVE));
