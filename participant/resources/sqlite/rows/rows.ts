@@ -42,6 +42,9 @@ export const BARE_PREFIX = "nemcon_bare_";
 /** A view that a connection knows for just as long as triggers are hidden from it (prepare/trigger-guard.ts). */
 export const HIDING_MARK = "nemcon_triggers_hidden";
 
+/** An AUTOINCREMENT mark as SQLite reads it. An application that sets one may have stored a real number or a text. */
+const MARK = "coalesce(CAST(seq AS INTEGER), 0)";
+
 const STATEMENTS_KEPT = 512;
 /** So many rows are read or written by one statement: that costs half as much as one by one. */
 const BATCHES = [8, 32, 64, 128] as const;
@@ -260,14 +263,14 @@ export class Rows {
   /** High marks of AUTOINCREMENT tables, by name as written; empty where the file has none. */
   sequences({ hasSequences }: Schema): Map<string, bigint> {
     if (!hasSequences) return new Map();
-    const marks = this.prepare("SELECT name, seq FROM main.sqlite_sequence").all();
-    return new Map(marks.map(([name, seq]) => [String(name), typeof seq === "bigint" ? seq : 0n]));
+    const marks = this.prepare(`SELECT name, ${MARK} FROM main.sqlite_sequence`).all();
+    return new Map(marks.map(([name, seq]) => [String(name), seq as bigint]));
   }
 
   /** @returns null: the table has no mark yet */
   sequence(name: string): bigint | null {
-    const [mark] = this.prepare("SELECT seq FROM main.sqlite_sequence WHERE name = ?").get(name) ?? [];
-    return mark === undefined ? null : typeof mark === "bigint" ? mark : 0n;
+    const [mark] = this.prepare(`SELECT ${MARK} FROM main.sqlite_sequence WHERE name = ?`).get(name) ?? [];
+    return (mark as bigint | undefined) ?? null;
   }
 
   /** @param mark null: no row, as before the table's first insert @returns how many rows that changed */

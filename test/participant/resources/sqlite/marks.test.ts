@@ -95,3 +95,14 @@ test("ROLLBACK TO takes the branch's own mark back", () => {
   bench.work(id(1), 1, sql("SAVEPOINT s", INSERT));
   expect(resultsOf(bench.work(id(1), 2, sql("ROLLBACK TO s", INSERT)))[1]!.rows.join()).toBe("11");
 });
+
+test.each([
+  ["1000.5", 1001],
+  ["'1000'", 1001],
+  ["NULL", 11],
+])("a mark that the application has set to %s counts as SQLite counts it", (mark, next) => {
+  const bench = openBench(`${SCHEMA}; UPDATE sqlite_sequence SET seq = ${mark}`);
+  bench.run(id(1), sql("INSERT INTO Sale VALUES (5, NULL)", "DELETE FROM Sale WHERE id = 5"));
+  bench.run(id(2), sql("UPDATE Sale SET tag = 'other'"));
+  expect(bench.run(id(3), sql(INSERT))[0]!.rows.join()).toBe(`${next}`);
+});
