@@ -29,6 +29,9 @@ export function columnNameOf(token: Token | undefined): string | null {
   return isWord(token, ...LITERALS) ? null : nameOf(token);
 }
 
+/** What SQLite calls a rowid, unless a column has that name. */
+export const ROWID_NAMES: ReadonlySet<string> = new Set(["rowid", "_rowid_", "oid"]);
+
 /** A text for use in SQL. */
 export function quoteText(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;

@@ -10,7 +10,7 @@ import { writeCountKey } from "../rows/guard-triggers.ts";
 import { differenceFrom } from "../rows/images.ts";
 import { rowLock, tableLock } from "../rows/locks.ts";
 import type { FileState } from "../rows/read-set.ts";
-import { moveBehindOthers, newRowsOf, Renumbering } from "../rows/renumbering.ts";
+import { moveBehindOthers, newRowsOf, Renumbering, withMoved } from "../rows/renumbering.ts";
 import { rowKeyText, Rows } from "../rows/rows.ts";
 import { outsideCounter } from "../snapshot.ts";
 import { isUnreadable } from "../statements/failure.ts";
@@ -129,7 +129,7 @@ export class FileWatch {
     for (const [table, added] of newRowsOf(schema, branch.changes)) {
       const moved = moveBehindOthers(rows, table, added, highest.besides(null, table.id) ?? 0n);
       if (moved.size === 0) continue;
-      const fresh = [...moved.values()];
+      const fresh = withMoved({ ...branch.changes, rows: added }, table, moved).rows;
       const locks = fresh.flatMap((row) => [
         rowLock(table.id, rowKeyText(table, row.key), "own"),
         tableLock(table.id, "change", [{ table, row }]),
@@ -142,9 +142,13 @@ export class FileWatch {
           this.open.overtake(searcher, `A row of ${transaction} has taken a rowid that was searched. Begin again.`);
       lockTable.takeAnyway(transaction, locks);
       highest.take(transaction, { rows: fresh });
-      const changes = { ...branch.changes, rows: branch.changes.rows.map((row) => moved.get(row) ?? row) };
+      const changes = withMoved(branch.changes, table, moved);
       if (branch.made === branch.changes) branch.made = changes;
       branch.changes = changes;
+      branch.savepoints = branch.savepoints.map((each) => ({
+        ...each,
+        changes: withMoved(each.changes, table, moved),
+      }));
       branch.wasRenumbered = true;
     }
   }

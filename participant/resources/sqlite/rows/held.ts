@@ -109,7 +109,9 @@ type Take = (space: string, key: string) => void;
 
 function takeRow(table: Table, { key, before, after }: RowChange, mayRenumber: boolean, take: Take): void {
   const { rows, values, needed, leaving } = holdsIn(table);
-  if (!mayRenumber || before !== null || !hasHiddenRowid(table)) take(rows, keyOf(key));
+  // An index may refuse a row under another rowid than that of its vote, since it may have a stale entry there.
+  const mayMove = mayRenumber && before === null && hasHiddenRowid(table) && table.indexing?.namesRowid !== true;
+  if (!mayMove) take(rows, keyOf(key));
   // Old values too: a row that REPLACE removes in favour of another one sets off no trigger.
   for (const { space, at } of values) {
     takeValues(space, at, before, null, take);

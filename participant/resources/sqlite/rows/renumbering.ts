@@ -12,7 +12,7 @@ import { stepTo } from "./follow.ts";
 import { keyOf, valuesOfKeys } from "./keys.ts";
 import { type Lock, rowLock, subjectOf, tableLock } from "./locks.ts";
 import type { Changes, RowChange } from "./redo.ts";
-import type { Rows } from "./rows.ts";
+import type { RowKey, Rows } from "./rows.ts";
 
 const LAST_ROWID = 2n ** 63n - 1n;
 
@@ -32,14 +32,14 @@ export function newRowsOf(schema: Schema, { signatures, rows }: Changes): Map<Ta
  * Moves new rows behind all others if another program has taken one of their rowids. They keep their order.
  *
  * @param highestInsert the largest rowid that an open branch inserts into the table
- * @returns each moved row by the row as it was
+ * @returns the new keys by the old rowids
  */
 export function moveBehindOthers(
   rows: Rows,
   table: Table,
   added: readonly RowChange[],
   highestInsert: bigint,
-): Map<RowChange, RowChange> {
+): Map<SqlValue | undefined, RowKey> {
   const rowid = quoteName(table.rowid ?? "");
   const last = selectRowid(rows, table, `ORDER BY ${rowid} DESC`, []);
   if (last === null) return new Map();
@@ -48,7 +48,16 @@ export function moveBehindOthers(
   const first = (last > highestInsert ? last : highestInsert) + 1n;
   if (!added.some(isTaken) || first + BigInt(added.length - 1) > LAST_ROWID) return new Map();
   const ordered = added.toSorted((a, b) => Number((a.key[0] as bigint) - (b.key[0] as bigint)));
-  return new Map(ordered.map((row, at) => [row, { ...row, key: [first + BigInt(at)] }]));
+  return new Map(ordered.map((row, at) => [row.key[0], [first + BigInt(at)]]));
+}
+
+/** The changes with those of their new rows moved whose rowids are in `moved`. */
+export function withMoved(changes: Changes, { id }: Table, moved: ReadonlyMap<SqlValue | undefined, RowKey>): Changes {
+  const rows = changes.rows.map((row) => {
+    const key = row.table === id && row.before === null ? moved.get(row.key[0]) : undefined;
+    return key === undefined ? row : { ...row, key };
+  });
+  return { ...changes, rows };
 }
 
 /** Lasts for one look at a new schema. */

@@ -4,7 +4,7 @@
  * was written is still right: it waits for the lock of its rowid.
  */
 
-import { isSymbol, isWord, nameOf, quoteName, quoteText, type Token } from "../../../sql/tokens.ts";
+import { isSymbol, isWord, nameOf, quoteName, quoteText, ROWID_NAMES, type Token } from "../../../sql/tokens.ts";
 import { isComma, nest, type Nested, splitAt } from "./nesting.ts";
 import type { Schema, Table } from "./schema.ts";
 import { targetAt } from "./statement.ts";
@@ -18,8 +18,6 @@ interface Edit {
 
 /** The expressions of one new row. */
 type Tuple = readonly (readonly Nested[])[];
-
-export const ROWID_NAMES = new Set(["rowid", "_rowid_", "oid"]);
 
 /** @param statements the tokens of one statement within `sql`, or those of a trigger's body */
 export function withRowids(sql: string, statements: readonly Token[], schema: Schema): string {

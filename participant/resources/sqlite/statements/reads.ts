@@ -3,15 +3,15 @@
 import type Database from "better-sqlite3";
 import type { Bound } from "./parameters.ts";
 import { type Pattern, patternOf } from "./point.ts";
-import { firesInBranches, has, hasHiddenRowid, type Schema } from "./schema.ts";
+import { firesInBranches, has, hasHiddenRowid, type Schema, type Table } from "./schema.ts";
 import { parseStatement, type Statement } from "./statement.ts";
-import { ROWID_NAMES, withRowids } from "./numbering.ts";
+import { withRowids } from "./numbering.ts";
 import { planSearches, planTrigger, type SearchPlan } from "./searches.ts";
 import type { Trigger } from "./triggers.ts";
 import { type Program, programsOf } from "./programs.ts";
 import { checkPragmas, type Recursion, recursionOf, type SqliteSettings } from "./settings.ts";
 import { pragmasIn } from "../../../../runtime/values/index.ts";
-import { isSymbol, isWord, nameOf, namesIn, type Token } from "../../../sql/tokens.ts";
+import { isSymbol, isWord, nameOf, namesIn, ROWID_NAMES, type Token, tokensOf } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
 
 export interface Analysis {
@@ -43,7 +43,7 @@ export interface Analysis {
   readonly mayReplace: boolean;
   /** The SQL functions that it may call, also through views, defaults and triggers. */
   readonly functions: ReadonlySet<string>;
-  /** Whether it names a rowid or `last_insert_rowid()`, also through views and triggers. */
+  /** Whether it names a rowid or `last_insert_rowid()`, also through views, triggers and constraints. */
   readonly namesRowids: boolean;
   /** Whether it is an INSERT into a table that has a rowid beside its primary key. */
   readonly insertsHiddenRowid: boolean;
@@ -156,7 +156,8 @@ export class Analyst {
     const untold = mayIgnore && functions.has("random") ? written : ignoredUpdates(statement, fired, texts, written);
     const searches = this.searchesOf(statement, plain[0], inside, untold);
     const prepared = this.plain.prepare(sql);
-    const names = reachedNames([...statement.tokens, ...fired.flatMap(({ tokens }) => tokens)], schema);
+    const rules = [...written].flatMap((id) => rulesOnRowsOf(schema.tables.get(id)));
+    const names = reachedNames([...statement.tokens, ...fired.flatMap(({ tokens }) => tokens), ...rules], schema);
     const target = schema.tables.get(statement.target ?? "");
     return {
       scanned: own(plain[0]?.scanned),
@@ -240,6 +241,12 @@ export class Analyst {
 
 /** These show only the schema, which libraries inspect within their first request. A migration aborts open branches. */
 const SCHEMA_TABLES = /^(sqlite_(schema|master)|pragma_((table|index)_x?info|(index|foreign_key)_list))$/;
+
+/** The CHECKs and the conditions of unique indexes of a table with a hidden rowid, among its other tokens. */
+function rulesOnRowsOf(table: Table | undefined): Token[] {
+  if (table === undefined || !hasHiddenRowid(table)) return [];
+  return [...table.tokens, ...table.unique.flatMap(({ condition }) => tokensOf(condition))];
+}
 
 function readBy(program: Program | undefined): string[] {
   return program === undefined ? [] : [...program.scanned, ...program.searched];

@@ -4,7 +4,7 @@
  */
 
 import SqliteDatabase from "better-sqlite3";
-import { isWord, namesIn, quoteName, tokensOf } from "../../../sql/tokens.ts";
+import { isWord, namesIn, quoteName, ROWID_NAMES, tokensOf } from "../../../sql/tokens.ts";
 import { isUncomputable } from "./failure.ts";
 import { programsOf } from "./programs.ts";
 import { statementFiring, type Trigger } from "./triggers.ts";
@@ -22,6 +22,10 @@ export interface Indexing {
   readonly triggers: readonly Trigger[];
   /** The columns whose update no trigger would pass on, by position. Such an update is applied as a delete and an insert. */
   readonly unfollowed: readonly number[];
+  /** The ids of the indexes. */
+  readonly indexes: ReadonlySet<string>;
+  /** Whether an entry may depend on its row's rowid. */
+  readonly namesRowid: boolean;
 }
 
 interface IndexedColumn {
@@ -73,7 +77,12 @@ export function indexingOf(
     }
   }
   if (writes.length === 0) return null;
-  return { triggers: [...new Set(writes.map(({ trigger }) => trigger))], unfollowed: [...unfollowed] };
+  return {
+    triggers: [...new Set(writes.map(({ trigger }) => trigger))],
+    unfollowed: [...unfollowed],
+    indexes: new Set(writes.map(({ index }) => index.id)),
+    namesRowid: writes.some(({ trigger }) => !namesIn(trigger.tokens).isDisjointFrom(ROWID_NAMES)),
+  };
 }
 
 /**

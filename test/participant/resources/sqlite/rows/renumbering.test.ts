@@ -13,6 +13,7 @@ import {
   moveBehindOthers,
   newRowsOf,
   Renumbering,
+  withMoved,
 } from "../../../../../participant/resources/sqlite/rows/renumbering.ts";
 import { change, openMemory } from "./memory.ts";
 
@@ -34,7 +35,7 @@ describe("after another program's insert", () => {
   function move(script: string, highestInsert: bigint, ...rowids: number[]): string {
     const { rows, schema } = openMemory(TABLES + script);
     const moved = moveBehindOthers(rows, schema.tables.get("t")!, rowids.map(added), highestInsert);
-    return Array.from(moved, ([from, to]) => `${rowidsOf([from])}>${rowidsOf([to])}`).join(" ");
+    return Array.from(moved, ([from, to]) => `${String(from)}>${String(to)}`).join(" ");
   }
 
   test("new rows move behind the table's rows and those of all branches, in their order", () => {
@@ -47,6 +48,12 @@ describe("after another program's insert", () => {
     const { rows, schema, ran } = openMemory(TABLES);
     moveBehindOthers(rows, schema.tables.get("t")!, [6, 7, 8].map(added), 8n);
     expect(ran).toHaveLength(1);
+  });
+
+  test("only a new row of that table takes the new rowid", () => {
+    const { schema, changesOf } = openMemory(TABLES);
+    const rows = [added(2), added(3), change("t", 2, ["b", "y"], null), change("other", 2, null, ["a"])];
+    expect(rowidsOf(withMoved(changesOf(rows), schema.tables.get("t")!, new Map([[2n, [9n]]])).rows)).toBe("9,3,2,2");
   });
 
   test("none moves past SQLite's last rowid", () => {

@@ -54,6 +54,30 @@ describe.each(["cheapest", "alone"] as const)("by the way %s", (ways) => {
     expect(rowids(bench)).toBe("1own 2later 3a");
   });
 
+  test("the rows of a savepoint move too", () => {
+    const bench = open();
+    bench.work(id(1), 1, [...insert("a"), ...sql("SAVEPOINT s"), ...insert("b")]);
+    insertOutside(bench, "own");
+    bench.run(id(1), sql("ROLLBACK TO s"));
+    expect(rowids(bench)).toBe("1own 3a");
+  });
+
+  test.each([
+    ["a CHECK", "CREATE TABLE t (id TEXT PRIMARY KEY, CHECK (rowid < 2))"],
+    ["a unique index", "CREATE TABLE t (id TEXT PRIMARY KEY); CREATE UNIQUE INDEX one ON t (id) WHERE rowid > 1"],
+    [
+      "a search index, which may have a stale entry",
+      `CREATE TABLE t (id TEXT PRIMARY KEY); CREATE VIRTUAL TABLE search USING fts5(id);
+      CREATE TRIGGER added AFTER INSERT ON t BEGIN INSERT INTO search (rowid, id) VALUES (new.rowid, new.id); END;
+      CREATE TRIGGER removed AFTER DELETE ON t BEGIN DELETE FROM search WHERE id = old.id; END`,
+    ],
+  ])("a prepared row keeps a rowid that matters to %s", (_, script) => {
+    const bench = open();
+    bench.outside(script);
+    bench.prepare(id(1), sql("INSERT INTO t VALUES ('a')"));
+    expect(bench.outsideRun("INSERT INTO t VALUES ('own')", [])).toMatch(/^Refused by nemcon/);
+  });
+
   test("a large table that another program writes has no gaps in its rowids", () => {
     const bench = open();
     bench.run(id(1), sql("INSERT INTO keyed (rowid, id) VALUES (500, 'a')"));
