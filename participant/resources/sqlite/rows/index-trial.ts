@@ -8,7 +8,7 @@ import type Database from "better-sqlite3";
 import { isError } from "../../../../runtime/errors/index.ts";
 import { codeOf } from "../statements/failure.ts";
 import type { Schema, Table } from "../statements/schema.ts";
-import { indexFailureOf, undoing } from "./apply.ts";
+import { indexFailureOf, misfitOf, undoing } from "./apply.ts";
 import { isUpdate, tableOf, writeImages } from "./images.ts";
 import { changedAt, type Changes, noChanges, type RowChange } from "./redo.ts";
 import type { Rows } from "./rows.ts";
@@ -26,24 +26,43 @@ export function refusedTogether(
   prepared: readonly Changes[],
   voters: readonly Changes[],
 ): ReadonlyMap<Changes, string> {
-  const failureOf = (branches: readonly Changes[]): string | null =>
-    branches.length < 2 ? null : undoing(db, () => tryWorstCase(rows, schema, branches));
+  const failureOf = (others: readonly Changes[], tried: readonly Changes[]): string | null => {
+    const indexes = new Set(tried.flatMap((changes) => indexesOf(schema, changes)));
+    const branches = [
+      ...others.filter((changes) => indexesOf(schema, changes).some((id) => indexes.has(id))),
+      ...tried,
+    ];
+    return branches.length < 2 ? null : undoing(db, () => tryWorstCase(rows, schema, branches, indexes));
+  };
   const refused = new Map<Changes, string>();
-  if (failureOf([...prepared, ...voters]) === null) return refused;
-  const accepted = [...prepared];
+  if (failureOf(prepared, voters) === null) return refused;
+  // A branch that another program has damaged waits for an operator, and must not stop all votes until then.
+  const accepted = prepared.filter(
+    (changes) => misfitOf(db, rows, schema, { changes, ignoresForeignKeys: true }) === null,
+  );
   for (const voter of voters) {
-    const failure = failureOf([...accepted, voter]);
+    const failure = failureOf(accepted, [voter]);
     if (failure === null) accepted.push(voter);
     else refused.set(voter, failure);
   }
   return refused;
 }
 
-function tryWorstCase(rows: Rows, schema: Schema, branches: readonly Changes[]): string | null {
+function indexesOf({ tables }: Schema, { signatures }: Changes): string[] {
+  return [...signatures.keys()].flatMap((id) => [...(tables.get(id)?.indexing?.indexes ?? [])]);
+}
+
+/** @param indexes only the rows of their tables are tried */
+function tryWorstCase(
+  rows: Rows,
+  schema: Schema,
+  branches: readonly Changes[],
+  indexes: ReadonlySet<string>,
+): string | null {
   const changes = branches.flatMap((branch) => branch.rows);
   const indexed = changes.flatMap((change): RowChange[] => {
     const table = tableOf(schema, change);
-    if (table.indexing === null) return [];
+    if (table.indexing === null || table.indexing.indexes.isDisjointFrom(indexes)) return [];
     return [reachesIndex(table, table.indexing, change) ? { ...change, isReplaced: true } : change];
   });
   try {

@@ -10,6 +10,7 @@ import {
 } from "../../../../../participant/resources/sqlite/rows/apply.ts";
 import { refusedTogether } from "../../../../../participant/resources/sqlite/rows/index-trial.ts";
 import type { RowChange } from "../../../../../participant/resources/sqlite/rows/redo.ts";
+import { HIDING_MARK } from "../../../../../participant/resources/sqlite/rows/rows.ts";
 import { change, openMemory } from "./memory.ts";
 
 /** Its index has one word, and lacks the notes 1 to 3. */
@@ -18,7 +19,7 @@ const notesWith = (update: string): string => `CREATE TABLE plain (id INTEGER PR
   CREATE VIRTUAL TABLE search USING fts5(body, content = note, content_rowid = id); INSERT INTO search (rowid, body) VALUES (9, 'z');
   CREATE TRIGGER added AFTER INSERT ON note BEGIN ${ADD} END; CREATE TRIGGER removed AFTER DELETE ON note BEGIN ${REMOVE} END;
   ${update && `CREATE TRIGGER changed AFTER ${update} ON note BEGIN ${REMOVE} ${ADD} END;`}
-  CREATE TRIGGER sized AFTER UPDATE OF id ON note BEGIN ${ADD} END; BEGIN`;
+  CREATE TRIGGER sized AFTER UPDATE OF id ON note BEGIN ${ADD} END; CREATE VIEW ${HIDING_MARK} AS SELECT 1; BEGIN`;
 const ADD = "INSERT INTO search (rowid, body) VALUES (new.id, new.body);";
 const REMOVE = "INSERT INTO search (search, rowid, body) VALUES ('delete', old.id, old.body);";
 const edit = (row: number, body: string, size: number | null = null): RowChange =>
@@ -78,6 +79,25 @@ test("updates of columns that no index reads are not tried as deletes", () => {
   const { db, rows, schema, changesOf } = openMemory(notesWith("UPDATE OF body"));
   const voters = [edit(1, "a", 5), edit(2, "b", 5)].map((row) => changesOf([row]));
   expect(refusedTogether(db, rows, schema, [], voters).size).toBe(0);
+});
+
+test("branches that crowd one index stop no voter on another one, and cost it no trial", () => {
+  const boxes = `CREATE TABLE shape (id INTEGER PRIMARY KEY); CREATE VIRTUAL TABLE box USING rtree(id, low, high);
+    CREATE TRIGGER drawn AFTER INSERT ON shape BEGIN INSERT INTO box VALUES (new.id, 0, 1); END;
+    CREATE TRIGGER erased AFTER DELETE ON shape BEGIN DELETE FROM box WHERE id = old.id; END;`;
+  const { db, rows, schema, changesOf, ran } = openMemory(boxes + notesWith("UPDATE"));
+  const shape = (row: number) => change("shape", row, null, [row]);
+  const voters = [changesOf([shape(9)])];
+  refusedTogether(
+    db,
+    rows,
+    schema,
+    [1, 2].map((row) => changesOf([edit(row, "")])),
+    voters,
+  );
+  expect(ran).toEqual([]);
+  const prepared = [1, 2].map((row) => changesOf([edit(row, ""), shape(row)]));
+  expect(refusedTogether(db, rows, schema, prepared, voters).size).toBe(0);
 });
 
 test("a turn's voters take one trial if they fit, and a voter alone takes none", () => {

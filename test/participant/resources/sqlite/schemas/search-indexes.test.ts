@@ -178,6 +178,13 @@ test("updates that reach no index, and branches that have not voted, stand in no
   expect(describeAnswer(bench.prepare(id(3), sql("INSERT INTO note (body) VALUES ('a')")))).toBe("yes");
 });
 
+test("a prepared branch that its index no longer takes stops no other vote", () => {
+  const bench = openIncomplete();
+  bench.prepare(id(1), sql("DELETE FROM note WHERE id = 1"));
+  bench.outside("DELETE FROM note WHERE id = 2");
+  expect(describeAnswer(bench.prepare(id(2), sql("INSERT INTO note (body) VALUES ('a')")))).toBe("yes");
+});
+
 test("two rows that would give an index one key are not both promised", () => {
   const put = "INSERT INTO box VALUES (new.size, 0, 1);";
   const bench = openBench(TABLES + on("INSERT", put) + on("DELETE", "DELETE FROM box WHERE id = old.size;"));
