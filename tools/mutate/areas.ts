@@ -172,11 +172,11 @@ const nearestToVotes = Object.fromEntries(
     "branches/commit": [
       ...ofCalls("commits"),
       ...onSqlite("damaged", "tables/keyed"),
-      ...ofSchemas("outside", "search-indexes"),
+      ...ofSchemas("outside", "search-indexes", "beside-applications"),
     ],
     "branches/open": [...ofCalls("answers", "waits", "commits", "statements"), ...onSqlite("marks", "write-turns")],
     "prepare/attempt": [
-      ...ofCalls("answers", "statements", "earlier-rows"),
+      ...ofCalls("answers", "waits", "statements", "earlier-rows"),
       ...onSqlite("searches/earlier-rows", "searches/side-by-side", "interactive", "marks"),
       ...ofSchemas("beside-applications"),
     ],

@@ -1,6 +1,7 @@
 /** AUTOINCREMENT never gives out an id that a committed row has had, whichever of the other branches abort. */
 
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { Rows } from "../../../../participant/resources/sqlite/rows/rows.ts";
 import { type Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "./bench.ts";
 import { openBench } from "./open-bench.ts";
 
@@ -105,4 +106,18 @@ test.each([
   bench.run(id(1), sql("INSERT INTO Sale VALUES (5, NULL)", "DELETE FROM Sale WHERE id = 5"));
   bench.run(id(2), sql("UPDATE Sale SET tag = 'other'"));
   expect(bench.run(id(3), sql(INSERT))[0]!.rows.join()).toBe(`${next}`);
+});
+
+test("the process stops if a mark would not cover an inserted id", () => {
+  const bench = openBench(`${SCHEMA}; DELETE FROM Sale; UPDATE sqlite_sequence SET seq = 9`);
+  const stuck = vi.spyOn(Rows.prototype, "sequence").mockReturnValue(9n);
+  onTestFinished(() => stuck.mockRestore());
+  const insert = sql("INSERT INTO Sale VALUES (10, NULL)");
+  expect(() => bench.prepare(id(1), insert)).toThrow("a mark covers each inserted id");
+});
+
+test("the id of the committed mark may be inserted again", () => {
+  const bench = openBench(`${SCHEMA}; DELETE FROM Sale`);
+  bench.run(id(1), sql("INSERT INTO Sale VALUES (10, NULL)"));
+  expect(marks(bench)).toBe("Sale,10");
 });

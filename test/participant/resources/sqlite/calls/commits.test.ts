@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { FileWatch } from "../../../../../participant/resources/sqlite/branches/file-watch.ts";
 import { OpenBranches } from "../../../../../participant/resources/sqlite/branches/open.ts";
+import { Guards } from "../../../../../participant/resources/sqlite/rows/guards.ts";
 import { SqliteTables } from "../../../../../participant/tables/sqlite/tables.ts";
 import { type Bench, describeAnswer, id, redoOf, sql, voteOf } from "../bench.ts";
 import { add, callOf, keyed, openIn, openShop, prepare, read, send, work } from "./shop.ts";
@@ -229,4 +230,27 @@ test("a commit that the full disk repeats frees its rows, and its message follow
   bench.isFull = true;
   bench.commit(id(2));
   expect([bench.outsideRun("DELETE FROM checked", []), messages(bench)]).toEqual([null, ["1", "2"]]);
+});
+
+test("a new statement on tables that have their guards installs none", () => {
+  const bench = openShop();
+  bench.run(id(9), add(1));
+  const installs = vi.spyOn(Guards.prototype, "install");
+  onTestFinished(() => installs.mockRestore());
+  bench.run(id(1), add(1, "checked"));
+  expect(installs).not.toHaveBeenCalled();
+});
+
+test("a flush frees the rows of an abort after a change of the schema, and survives a missing table", () => {
+  const bench = openShop();
+  const abortAndFlush = (number: number, script: string): void => {
+    prepare(bench, number, add(1, "checked"));
+    bench.outside(script);
+    bench.resource.apply([{ ...callOf("prepare", number, null), request: { act: "abort" } }]);
+    bench.resource.applied();
+    bench.journal.transaction(() => bench.resource.guard.beforeCommit())();
+  };
+  abortAndFlush(1, "CREATE TABLE more (n)");
+  expect(bench.rows("SELECT * FROM nemcon_held")).toEqual([]);
+  expect(() => abortAndFlush(2, "DROP TABLE nemcon_held")).not.toThrow();
 });

@@ -5,6 +5,7 @@ import type { WorkConnection } from "../../../../../participant/resources/sqlite
 import { EarlierRows } from "../../../../../participant/resources/sqlite/prepare/earlier-rows.ts";
 import { TouchedRows } from "../../../../../participant/resources/sqlite/prepare/touched-rows.ts";
 import { unpackRedo } from "../../../../../participant/resources/sqlite/rows/redo.ts";
+import { Rows } from "../../../../../participant/resources/sqlite/rows/rows.ts";
 import { BranchSize } from "../../../../../participant/resources/sqlite/rows/size.ts";
 import { Bench, describeAnswer, id, redoOf, type Sql, sql } from "../bench.ts";
 import { change, openMemory } from "../rows/memory.ts";
@@ -147,6 +148,15 @@ test("a call collects only the rows that it has written, and an unchanged one is
   expect(effects.mock.results.map(({ value }) => (value as { fresh: unknown[] }).fresh.length)).toEqual([1, 1, 0]);
 });
 
+test("a call that only reads earlier rows reads none of them again", () => {
+  const bench = open();
+  work(bench, 1, sql(EDITS));
+  const reads = vi.spyOn(Rows.prototype, "read");
+  onTestFinished(() => reads.mockRestore());
+  work(bench, 1, sql("SELECT total(n) FROM t"));
+  expect(reads).not.toHaveBeenCalled();
+});
+
 test("a table whose changes are all taken back leaves the redo", () => {
   const bench = open();
   work(bench, 1, sql(EDITS, OTHER));
@@ -161,6 +171,18 @@ test("a replaced row needs the newest redo only in an indexed table", () => {
 
 test.each([
   ["an update locks only its first and last values", "on", ["UPDATE t SET tag = 'x' WHERE id = 1"], []],
+  [
+    "a later update of another column adds none",
+    "on",
+    ["UPDATE t SET tag = 'x' WHERE id = 1", "UPDATE t SET n = 1 WHERE id = 1"],
+    [],
+  ],
+  [
+    "a REPLACE of another table adds none",
+    "off",
+    ["UPDATE t SET tag = 'x' WHERE id = 1", "INSERT INTO k VALUES ('q', 'y')", "REPLACE INTO c VALUES (1, NULL)"],
+    [],
+  ],
   [
     "two updates lock a value in between",
     "on",

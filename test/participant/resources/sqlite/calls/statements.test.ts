@@ -8,6 +8,7 @@ import { type Bench, describeAnswer, id, resultsOf, type Sql, sql, voteOf } from
 import { add, callOf, native, openShop, prepare, read, SHOP, work } from "./shop.ts";
 
 const MORE = `${SHOP}; CREATE TABLE clustered (id PRIMARY KEY) WITHOUT ROWID; CREATE TABLE logged (id INTEGER PRIMARY KEY, seen);
+  CREATE TABLE turned (n); CREATE TRIGGER turns BEFORE INSERT ON turned BEGIN INSERT INTO logged VALUES (71, 0); SELECT RAISE(IGNORE); END;
   CREATE VIEW entry AS SELECT 1 AS n; CREATE TRIGGER enters INSTEAD OF INSERT ON entry BEGIN INSERT INTO logged VALUES (70, 0); END`;
 
 function lastOf(bench: Bench, number: number, ...statements: Sql[]): string {
@@ -23,11 +24,12 @@ test.each([
   ["an INSERT into a table without rowids", "INSERT INTO clustered SELECT 1"],
   ["an INSERT into a view", "INSERT INTO entry VALUES (1)"],
   ["an INSERT into a view whose trigger has an upsert", "INSERT OR IGNORE INTO entry VALUES (1)"],
+  ["an INSERT that a trigger has turned into another", "INSERT INTO turned SELECT 1"],
   ["a DELETE", "DELETE FROM checked WHERE id = 2"],
   ["an UPDATE", "UPDATE checked SET n = 1 WHERE id = 1"],
 ])("%s leaves the branch's last rowid, and does not take another branch's", (_, statement) => {
   const bench = openShop(MORE);
-  work(bench, 1, sql("INSERT INTO checked VALUES (7, 0, NULL)"));
+  work(bench, 1, sql("INSERT INTO sale VALUES (7, NULL)"));
   work(bench, 2, sql("INSERT INTO late SELECT 8, NULL"));
   expect(voteOf(work(bench, 1, sql(statement)))).toBe("ok");
   work(bench, 2, sql("INSERT INTO late SELECT 9, NULL"));

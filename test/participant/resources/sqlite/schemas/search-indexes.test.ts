@@ -287,9 +287,11 @@ test.each([
 );
 
 test("an index of a generated column follows an update of the column's input", () => {
-  const bench = openBench(TAGGED + on("INSERT", ADD.replace("new.body", "new.loud")) + TAG);
+  const bench = openBench(
+    TAGGED + on("INSERT", "INSERT INTO search (rowid, tags) VALUES (new.id, new.loud);") + ROW.replace("1, 1,", "1,"),
+  );
   bench.run(id(1), sql("UPDATE note SET body = 'desk'"));
-  expect(bench.rows("SELECT body FROM search")).toEqual([["DESK"]]);
+  expect(bench.rows("SELECT tags FROM search")).toEqual([["DESK"]]);
 });
 
 test("a table without triggers has no index, and a virtual table that is no search index is none either", () => {
@@ -300,6 +302,12 @@ test("a table without triggers has no index, and a virtual table that is no sear
     undefined,
     2,
   ]);
+});
+
+test("a trigger that reads a virtual table of another module, or that can't be compiled, keeps no index", () => {
+  const terms = "CREATE VIRTUAL TABLE terms USING fts4aux(older);";
+  const noisy = on("INSERT", `${ADD} SELECT * FROM terms;`) + on("DELETE", `${REMOVE} SELECT unknown_function();`);
+  expect(openMemory(TABLES + terms + noisy).schema.indexTriggers).toEqual([]);
 });
 
 test("each index needs its own trigger for deletes", () => {
