@@ -70,7 +70,7 @@ describe("a newer format", () => {
   });
 
   test.each([
-    ["sqlite", [9, 0, 0]],
+    ["sqlite", [10, 0, 0]],
     ["application", [0x80, 0, 3]],
   ] as const)("of a prepared branch stops the participant of %s", async (node, bytes) => {
     const { directory, options } = released(node);

@@ -135,7 +135,7 @@ test("redo cut short, or of another version, is unreadable", () => {
   );
   for (let length = 0; length < bytes.length; length += 1)
     expect(() => unpackRedo(bytes.subarray(0, length))).toThrow(/wanted|past|items in/);
-  expect(() => unpackRedo(Buffer.concat([Buffer.from([9]), bytes.subarray(1)]))).toThrow(/format 9.*newer/);
+  expect(() => unpackRedo(Buffer.concat([Buffer.from([10]), bytes.subarray(1)]))).toThrow(/format 10.*newer/);
   expect(() => unpackRedo(Buffer.concat([Buffer.from([6]), bytes.subarray(1)]))).toThrow(/version 6/);
 });
 
