@@ -25,11 +25,15 @@ function isSchema({ script }: Shape): boolean {
   }
 }
 
-/** All that an answer says, with every bit of its values. The redo of a simple update has a shorter form. */
+/**
+ * All that an answer says, with every bit of its values. The redo of a simple update has a shorter form. Locks are a set,
+ * which the ways may take in another order.
+ */
 function bytesOf(answer: unknown): string {
   return JSON.stringify(answer, (name, value: unknown) => {
     if (typeof value === "bigint") return `${value}n`;
     if (value instanceof Map) return [...value];
+    if (name === "locks" && Array.isArray(value)) return value.map((lock) => JSON.stringify(lock)).toSorted();
     if (typeof value !== "object" || value === null || !("type" in value) || value.type !== "Buffer") return value;
     const bytes = Buffer.from((value as unknown as { readonly data: readonly number[] }).data);
     return name === "redo" ? unpackRedo(bytes) : bytes.toString("latin1");
