@@ -95,8 +95,12 @@ export class JudgedStore extends JournalStore {
     try {
       result = runOn(outside, statement);
     } catch (error) {
-      if (error instanceof SqliteDatabase.SqliteError && /^SQLITE_(CONSTRAINT|CORRUPT_VTAB)/.test(error.code)) return;
-      throw error;
+      if (!(error instanceof SqliteDatabase.SqliteError && /^SQLITE_(CONSTRAINT|CORRUPT_VTAB)/.test(error.code)))
+        throw error;
+      // After an error of a full-text index the connection may keep its snapshot, and the replay reads through it.
+      outside.close();
+      this.application = null;
+      return;
     }
     around.note(`${this.name} outside: ${show(statement)}`);
     around.count("outside write");
