@@ -39,6 +39,11 @@ export class JudgedStore extends JournalStore {
   private readonly around: Surroundings;
   private readonly histories = new Map<TransactionId, Answered[]>();
   private committing: TransactionId[] = [];
+  /**
+   * The process has died within a write. The simulator may still flush its earlier entries, and the guards of the turn
+   * that was cut off must not reach the file with those.
+   */
+  private isTurnCutOff = false;
   private application: SqliteDatabase.Database | null = null;
 
   constructor(file: string, name: string, schema: DrawnSchema, around: Surroundings) {
@@ -66,12 +71,16 @@ export class JudgedStore extends JournalStore {
       onOutsideWrite: (transaction, detail) => this.around.report("alarms", `${transaction}: ${detail}`),
     });
     this.resource = resource;
+    this.isTurnCutOff = false;
     journal.setGuard({ ...resource.guard, beforeCommit: () => this.beforeCommit(resource) });
     const transact = journal.transact.bind(journal);
     journal.transact = (inside) => {
       const sequence = transact(() => {
         this.committing = [];
-        return inside();
+        this.isTurnCutOff = true;
+        const write = inside();
+        this.isTurnCutOff = false;
+        return write;
       });
       this.replayCommits();
       return sequence;
@@ -110,6 +119,7 @@ export class JudgedStore extends JournalStore {
   }
 
   private beforeCommit(resource: SqliteResource): void {
+    if (this.isTurnCutOff) return;
     resource.guard.beforeCommit();
     if (!this.failsNextWrite) return;
     this.failsNextWrite = false;
