@@ -1,6 +1,6 @@
 /** Calls to other services, which join the transaction with a ticket (docs/reference/tickets.md). */
 
-import { describeCall, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../runtime/values/index.ts";
+import { describeCall, FailedCall, FAILURE_HEADER, ROLLBACK_HEADER, TICKET_HEADER } from "../runtime/values/index.ts";
 import type { Deadline } from "./deadline.ts";
 
 /** A ticket that came with its transaction's begin. */
@@ -60,6 +60,7 @@ export async function fetchWith(
     cancel.abort(thrown);
     throw thrown;
   });
-  if (response.ok) return response;
+  // The service has rendered an exception as a success, which counts as its 4xx would.
+  if (response.ok && response.headers.get(ROLLBACK_HEADER) !== "after-call") return response;
   throw FailedCall.answered(call, response.status, response.headers.get(FAILURE_HEADER), response);
 }

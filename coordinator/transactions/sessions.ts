@@ -75,7 +75,7 @@ export interface Session {
   readonly client: string;
   /** The last work is running. No other work may start, since the commit would not include it. */
   isEnding: boolean;
-  /** Changes the cause with which a participant ends the transaction (sharing.ts). */
+  /** Changes the cause with which a participant ends the transaction (sharing.ts, accidents.ts). */
   recast?: (cause: Cause) => Cause;
   idle: { cancel(): void };
   /** Set once a service may work on a connection of its own, where no server sees its statements. */

@@ -6,6 +6,7 @@
 import type { Cause, NodeId } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import {
+  accidentIn,
   checkTicket,
   hashOfTicket,
   isSharingRequest,
@@ -14,11 +15,13 @@ import {
   packResults,
   packWork,
   reportsConflict,
+  reportsRefusedTicket,
   unpackResults,
   withoutTickets,
   type BranchOperation,
   type TicketOperation,
 } from "../../runtime/values/index.ts";
+import { Accidents } from "./accidents.ts";
 import { LocalTurns, STUCK_TURN } from "./local-turns.ts";
 import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
 import { CALLER, localControl, SharedBranch } from "./shared-branch.ts";
@@ -62,6 +65,7 @@ const FAILURE_LENGTH = 600;
 export class Tickets {
   readonly sharing = new SessionSharing();
   private readonly options: TicketsOptions;
+  private readonly accidents = new Accidents();
   /** By hash, so that the time of a lookup says nothing about a ticket. */
   private readonly bySession = new WeakMap<Session, Map<string, GivenTicket>>();
   /** No commit may begin while the participant is asked about a failure. */
@@ -148,7 +152,9 @@ export class Tickets {
   async fail(session: Session, about: Pick<GivenTicket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
     const { participant } = about;
     const failure = withoutTickets(how).slice(0, FAILURE_LENGTH).toWellFormed();
-    const cause = this.cause(participant, `The call with its ticket failed: ${failure}`);
+    const accident = accidentIn(failure);
+    const cause = this.cause(participant, `The call with its ticket failed: ${accident ?? failure}`);
+    if (accident !== null) return this.abort(session, this.accidents.causeFor(session, cause));
     // Only the holder's connection is told of a serialization failure, so the participant has nothing to add.
     if (reportsConflict(failure)) return this.abort(session, { ...cause, reason: "CONFLICT" });
     this.failures.set(session, cause);
@@ -160,6 +166,12 @@ export class Tickets {
         said.participant === participant && (last?.number !== 1 || said.reason === "STATEMENT_REFUSED")
           ? this.sharing.request(session, said, this.options.serviceOf(participant))
           : said;
+    // Only the participant sees a second join in its database.
+    else if (reportsRefusedTicket(failure))
+      session.recast = (said) => {
+        const repeat = accidentIn(said.detail);
+        return repeat === null ? said : this.accidents.causeFor(session, this.cause(participant, repeat));
+      };
     const told = await this.tell(session, { ...about, hash }, { act: "fail", failure }, 0).catch((thrown: unknown) =>
       NemconError.is(thrown) ? null : Promise.reject(thrown as Error),
     );
@@ -172,10 +184,11 @@ export class Tickets {
     if (session.isEnding) throw refused(`The commit of ${session.id} has started.`);
     if (ticket.isReturned) throw refused("The caller has returned this ticket as unused.");
     if (ticket.state !== "given") {
-      this.abort(
-        session,
-        this.cause(ticket.participant, `Ticket ${ticket.number} was joined twice, as by a repeated request.`),
+      const cause = this.cause(
+        ticket.participant,
+        `Ticket ${ticket.number} was joined twice, as by a repeated request.`,
       );
+      this.abort(session, this.accidents.causeFor(session, cause));
       throw refused(`This ticket was joined before, so ${session.id} is aborted.`);
     }
     [ticket.state, ticket.holder] = ["joined", holder];

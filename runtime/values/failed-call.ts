@@ -3,13 +3,21 @@
  * if the first word is CONFLICT, the transaction aborts for that reason and may run again. The rest is for people.
  */
 
-import { isError, shareAcrossCopies } from "../errors/index.ts";
+import { isError, NemconError, shareAcrossCopies } from "../errors/index.ts";
 
 export const FAILURE_HEADER = "Nemcon-Failure";
+/** A service's own word that its request has failed, although the status is below 400 (docs/reference/tickets.md). */
+export const ROLLBACK_HEADER = "Nemcon-Rollback";
+/**
+ * Begins a failure that another run may not have, but that the request itself may cause each time, as when it kills its
+ * worker. Such a transaction runs again only a few times. Earlier coordinators take it for a conflict.
+ */
+export const ACCIDENT = "CONFLICT ACCIDENT";
 
 const HEADER_LENGTH = 300;
 /** Serialization failure and deadlock as SQLSTATE, and Prisma's code for both. */
 const CONFLICT_CODES: ReadonlySet<unknown> = new Set(["40001", "40P01", "P2034"]);
+const USED_TICKET_CODES: ReadonlySet<unknown> = new Set(["NC001"]);
 const OF_OUTAGE = /^(RESOURCE_FAILED|COORDINATOR_UNREACHABLE|PARTICIPANT_UNREACHABLE) /;
 const UNAVAILABLE: ReadonlySet<unknown> = new Set([502, 503, "UNAVAILABLE"]);
 const UNREACHED = /^(ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
@@ -58,12 +66,25 @@ export function describeCall(method: string, { origin, pathname }: Pick<URL, "or
 export function failureOf(thrown: unknown): string {
   if (thrown instanceof FailedCall) return thrown.message;
   const what = `it threw ${isError(thrown) ? thrown.name : typeof thrown}`;
-  const isConflict = wrappedIn(thrown).some((error) => CODE_FIELDS.some((field) => CONFLICT_CODES.has(error[field])));
-  return isConflict ? `CONFLICT ${what} for a serialization failure or a deadlock.` : `${what}.`;
+  const hasCode = (codes: ReadonlySet<unknown>): boolean =>
+    wrappedIn(thrown).some((error) => CODE_FIELDS.some((field) => codes.has(error[field])));
+  if (hasCode(CONFLICT_CODES)) return `CONFLICT ${what} for a serialization failure or a deadlock.`;
+  const isRefused = hasCode(USED_TICKET_CODES) || NemconError.is(thrown, "TICKET_REFUSED");
+  return isRefused ? `${what} for TICKET_REFUSED.` : `${what}.`;
 }
 
 export function reportsConflict(failure: string): boolean {
   return /^CONFLICT( |$)/.test(failure);
+}
+
+/** @returns the failure without its first words; null: it is no accident */
+export function accidentIn(failure: string): string | null {
+  return failure.startsWith(`${ACCIDENT} `) ? failure.slice(ACCIDENT.length + 1) : null;
+}
+
+/** Whether a failure names the reason TICKET_REFUSED, as that of a callee's header or of an error. */
+export function reportsRefusedTicket(failure: string): boolean {
+  return /\bTICKET_REFUSED\b/.test(failure);
 }
 
 /** An error and those that it wraps, each once. */

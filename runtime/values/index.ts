@@ -14,7 +14,17 @@ export { jsonOfProgram, LongNumber, parseJson, parseJsonForProgram, rawJson, typ
 export { isTooDeep, TOO_DEEP, parameterToJson, parameterToJsonText, valueToJson } from "./json.ts";
 export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";
-export { describeCall, FailedCall, FAILURE_HEADER, failureOf, reportsConflict } from "./failed-call.ts";
+export {
+  ACCIDENT,
+  accidentIn,
+  describeCall,
+  FailedCall,
+  FAILURE_HEADER,
+  failureOf,
+  reportsConflict,
+  reportsRefusedTicket,
+  ROLLBACK_HEADER,
+} from "./failed-call.ts";
 export * from "./mysql-packets.ts";
 export { inNameOrder } from "./name-order.ts";
 export * from "./expected-settings.ts";

@@ -49,7 +49,7 @@ export class SimulatedTickets {
   /** @returns the id of the part; null: the ticket is in use, used, or over */
   join(hash: string): string | null {
     const [id, row] = this.rows.entries().find(([, each]) => each.hash === hash) ?? [];
-    if (id === undefined || row === undefined || isHeld(row)) return null;
+    if (id === undefined || row?.state !== "unused") return null;
     row.state = "working";
     return id;
   }
@@ -74,7 +74,7 @@ export class SimulatedTickets {
     return isPrepared;
   }
 
-  /** The ticket is free again afterwards, since its row was deleted within the part. */
+  /** The row is back afterwards, and shows that its ticket is used. */
   rollBack(id: string): void {
     this.apply(id, "abort");
     this.row(id).state = "rolled-back";

@@ -7,7 +7,13 @@
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import type { LockHolder, Scheduler } from "../../../runtime/engine/index.ts";
 import { Reader, Writer } from "../../../runtime/packing/index.ts";
-import { packResults, ticketAnswer, type TicketOperation } from "../../../runtime/values/index.ts";
+import {
+  ACCIDENT,
+  packResults,
+  reportsRefusedTicket,
+  ticketAnswer,
+  type TicketOperation,
+} from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "./branch.ts";
 import { partId, transactionOf } from "./parts.ts";
@@ -177,7 +183,13 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
       // A restart of the server voids tickets, so the call may succeed in another run.
       if (branch.claim !== undefined && (await store.claim?.()) !== branch.claim) return SERVER_CHANGED;
       // With a hash, the holder has joined at the coordinator, and need not have used the database.
-      const known = hash === "" ? await this.whyUnprepared(branch, "briefly") : null;
+      const states = hash === "" ? await this.statesOf(branch) : new Map<string, PartState>();
+      if (reportsRefusedTicket(failure) && hasJoined([...states.values()]))
+        return {
+          reason: "CONFLICT",
+          detail: `${ACCIDENT} A ticket was joined twice, as by a repeated request: ${failure}`,
+        };
+      const known = whyUnprepared(states, "briefly");
       return { reason: "NOT_JOINED", detail: `The call with its ticket failed: ${failure} ${known ?? ""}`.trim() };
     }
     if (act === "release") {
@@ -211,18 +223,16 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
     if (branch.stopped !== null) return refusal(call, branch.stopped);
     // From here on no other transaction has its parts rolled back.
     branch.phase = request.work === null ? "voted" : "voted-at-once";
-    const why = await this.whyUnprepared(branch, "with advice");
+    const why = whyUnprepared(await this.statesOf(branch), "with advice");
     if (why !== null) return refusal(call, { reason: "NOT_JOINED", detail: why });
     return { kind: "prepared", vote: "yes", redo: packParts(branch), result: own.result };
   }
 
-  private async whyUnprepared({ parts }: JoinedBranch, how: "briefly" | "with advice"): Promise<string | null> {
+  /** By the ids of its parts. */
+  private async statesOf({ parts }: JoinedBranch): Promise<Map<string, PartState>> {
     const ids = [...parts.keys()];
     const states = ids.length === 0 ? [] : await this.options.store.look(ids);
-    const texts = states.flatMap((state, at) => explain(state, `ticket ${ids[at]?.split("/")[1]}`) ?? []);
-    return texts.length === 0
-      ? null
-      : texts.map(({ what, advice }) => (how === "briefly" ? what : `${what} ${advice}`.trim())).join(" ");
+    return new Map(states.map((state, at) => [ids[at] ?? "", state]));
   }
 
   private *watched(): Generator<WatchedPart> {
@@ -352,6 +362,19 @@ export function partsIn(transaction: TransactionId, redo: Uint8Array): string[] 
   const from = new Reader(redo);
   const own = from.byte() === 1 ? [transaction] : [];
   return [...own, ...from.list(() => partId(transaction, from.varint()))];
+}
+
+/** Whether an earlier join explains why a service was refused its ticket. Tickets that came with the begin may still be unused. */
+function hasJoined(states: readonly PartState[]): boolean {
+  const kinds = new Set(states.map(({ kind }) => kind));
+  return !kinds.has("other-role") && (kinds.has("prepared") || kinds.has("working") || kinds.has("rolled-back"));
+}
+
+function whyUnprepared(states: ReadonlyMap<string, PartState>, how: "briefly" | "with advice"): string | null {
+  const texts = [...states].flatMap(([id, state]) => explain(state, `ticket ${id.split("/")[1]}`) ?? []);
+  return texts.length === 0
+    ? null
+    : texts.map(({ what, advice }) => (how === "briefly" ? what : `${what} ${advice}`.trim())).join(" ");
 }
 
 /** null: the part is prepared. */

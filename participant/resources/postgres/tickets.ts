@@ -1,4 +1,4 @@
-/** Tickets in PostgreSQL (protocols §A.18). A row of nemcon.tickets has as its xmax the transaction that joined last. */
+/** Tickets in PostgreSQL (protocols §A.18). A row of nemcon.tickets has as its xmax the transaction that has joined. */
 
 import type { ParameterValue, SqlValue } from "../../../runtime/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
@@ -69,9 +69,9 @@ export class PostgresTickets implements ServerTickets {
   async setUp(run: RunStatements): Promise<string | null> {
     this.isSetUp = false;
     try {
-      const { finding, missing, isOutdated, keepsOutdated = false } = await ticketSchemaOf(run);
-      if (finding.verdict !== "ok" && isOutdated) this.options.warn(finding.detail);
-      if (finding.verdict !== "ok" && !keepsOutdated) return finding.detail;
+      const { finding, missing, isOutdated, keepsOutdated = false, keepsEarlierJoin } = await ticketSchemaOf(run);
+      if (finding.verdict !== "ok" && (isOutdated || keepsEarlierJoin)) this.options.warn(finding.detail);
+      if (finding.verdict !== "ok" && !keepsOutdated && !keepsEarlierJoin) return finding.detail;
       if (missing.length > 0) await run(...missing.map((text) => statement(text)));
       [this.isSetUp, this.keepsOutdated] = [true, keepsOutdated];
       return null;

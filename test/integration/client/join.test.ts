@@ -94,7 +94,7 @@ test("a repeated request aborts, and a made-up or late ticket changes nothing", 
   const repeated = await ticketAt(twice);
   await adds(repeated);
   await expect(adds(repeated)).rejects.toMatchObject(REFUSED);
-  expect(await twice.commit()).toMatchObject(notJoined("joined twice"));
+  expect(await twice.commit()).toMatchObject({ reason: "CONFLICT", detail: expect.stringContaining("joined twice") });
   const ticket = await ticketAt(once);
   for (const other of [undefined, "", once.id, `${once.id}~${"A".repeat(22)}`, ticket.replace(once.id, twice.id)])
     await expect(adds(other)).rejects.toMatchObject(REFUSED);

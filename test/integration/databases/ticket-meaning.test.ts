@@ -130,8 +130,8 @@ for (const kind of ["postgres", "newest-postgres"] as const)
 
     if (kind === "newest-postgres") return;
 
-    test("the functions of each version serve, and version 2 gets the checked join when the role may create it", async () => {
-      const { cluster, calls, sql } = await books("versions");
+    test("the functions of each version serve, and are replaced when the role may do that", async () => {
+      const { cluster, calls, url, sql } = await books("versions");
       const restartWith = async (version: number, ...more: string[]): Promise<void> => {
         await cluster.stop("a");
         const fixture = new URL(`../../released/data/ticket-functions/${version}.sql`, import.meta.url);
@@ -139,17 +139,41 @@ for (const kind of ["postgres", "newest-postgres"] as const)
         await sql(drop, readFileSync(fixture, "utf8"), ...more, "SELECT 1");
         await cluster.serve("a");
       };
+      const followAdvice = async (finding: string): Promise<void> => {
+        const findings = JSON.stringify(await checkParticipant(configFor(server.urlOf("versions", "app"))));
+        await sql(new RegExp(`${finding}[^"]* run: ([^"]*;)`).exec(findings)![1]!, "SELECT 1");
+        await cluster.stop("a");
+        await cluster.serve("a");
+      };
+      const pool = new Pool({ connectionString: url, max: 1 });
+      onTestFinished(() => pool.end());
+      const joinsAfterRollback = async (): Promise<boolean> => {
+        const tx = await cluster.client.begin({ tickets: ["a"] });
+        const joins = await tx.on("a").invite(async (ticket) => {
+          await joinPg(pool, ticket, () => Promise.reject(new Error("failed"))).catch(() => null);
+          return joinPg(pool, ticket, (db) => db.query(BALANCED)).then(Boolean, () => false);
+        });
+        await tx.abort();
+        return joins;
+      };
+      const NO_CREATE = "REVOKE CREATE ON SCHEMA nemcon FROM app";
       await sql(...INVOICES);
-      await restartWith(2, "REVOKE CREATE ON SCHEMA nemcon FROM app", "ALTER FUNCTION nemcon.join OWNER TO postgres");
-      expect(await calls([BALANCED], "nemcon.join")).toBe("committed");
+      await restartWith(2, NO_CREATE, "ALTER FUNCTION nemcon.join OWNER TO postgres");
+      await cluster.logs("A repeated request can take effect twice");
+      expect([await calls([BALANCED], "nemcon.join"), await joinsAfterRollback()]).toEqual(["committed", true]);
       expect(await calls([BALANCED])).toContain("does not exist");
-      const findings = JSON.stringify(await checkParticipant(configFor(server.urlOf("versions", "app"))));
-      await sql(/join_checked is missing[^"]* run: ([^"]*;)/.exec(findings)?.[1] ?? "");
-      await cluster.stop("a");
-      await cluster.serve("a");
+      await followAdvice("can take effect twice");
+      expect(await joinsAfterRollback()).toBe(false);
+      await sql("DROP FUNCTION nemcon.join_checked", NO_CREATE, "SELECT 1");
+      await followAdvice("join_checked is missing");
       expect(await calls([create(1), pay(1)])).toContain(UNSEEN);
-      await restartWith(3);
-      expect(await calls([create(1), pay(1)])).toContain(UNSEEN);
+      for (const version of [3, 4]) {
+        await restartWith(version);
+        expect([await calls([create(1), pay(1)]), await joinsAfterRollback()]).toEqual([
+          expect.stringContaining(UNSEEN),
+          false,
+        ]);
+      }
     });
 
     test("functions of an earlier release are replaced, or tickets are refused with the remedy; later ones stay", async () => {

@@ -336,6 +336,35 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       await service.adds(1)(null);
     });
 
+    test("a ticket does not join again after a rollback, and its transaction runs again, three times at most", async () => {
+      const { client, service, balances } = await oneBank();
+      const repeating = async (first: "ROLLBACK" | "PREPARE", failingRuns: number) => {
+        let runs = 0;
+        const deliver = async (ticket: string) => {
+          if (++runs <= failingRuns && first === "PREPARE") await service.adds(1)(ticket);
+          else if (runs <= failingRuns) await service.join(ticket).then(() => service.db.query("ROLLBACK"));
+          await service.adds(1)(ticket);
+        };
+        const ending = await client.transact((tx) => tx.on("a").invite(deliver)).catch(({ code }) => ({ kind: code }));
+        return [ending.kind, runs];
+      };
+      expect([await repeating("ROLLBACK", 3), await repeating("PREPARE", 1), await repeating("ROLLBACK", 9)]).toEqual([
+        ["committed", 4],
+        ["committed", 2],
+        ["NC001", 4],
+      ]);
+      expect(await balances()).toEqual([102, 100]);
+    });
+
+    test("a ticket that is refused for another cause than a repeat does not run again", async () => {
+      const { cluster, client } = await oneBank();
+      const foreign = await callee((await cluster.bank(server, "b")).url);
+      let runs = 0;
+      const ordering = client.transact((tx) => ((runs += 1), tx.on("a").invite(foreign.adds(1))));
+      await expect(ordering).rejects.toMatchObject({ code: "NC001" });
+      expect(runs).toBe(1);
+    });
+
     test("a ticket serves once, in its database, while its transaction is open; no write follows the last statement", async () => {
       const { cluster, client, service, bank, balances } = await oneBank();
       const [copy, foreign] = [await callee(bank.url), await callee((await cluster.bank(server, "b")).url)];

@@ -67,13 +67,13 @@ test("a ticket that its participant has refused is not waited for", async () => 
   expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
 });
 
-test.for([false, true])("a second join aborts; the first holder has left: %s", async (hasLeft) => {
+test.for([false, true])("a second join aborts as a conflict; the first holder has left: %s", async (hasLeft) => {
   const { stage, session } = setUp();
   const ticket = await stage.joined(session);
   if (hasLeft) await leave(stage, ticket);
   expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("joined before");
   await stage.pass();
-  expect(stage.aborts).toMatchObject([{ reason: "NOT_JOINED", detail: expect.stringMatching(/^a: /) }]);
+  expect(stage.aborts).toMatchObject([{ reason: "CONFLICT", detail: expect.stringMatching(/^a: .*joined twice/) }]);
 });
 
 test("a join and a leave each start the idle timeout anew", async () => {
