@@ -8,6 +8,7 @@ namespace App\Providers;
 use Closure;
 use GuzzleHttp\Middleware;
 use Illuminate\Bus\UniqueLock;
+use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Contracts\Http\Kernel;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Database\Connection;
@@ -15,6 +16,7 @@ use Illuminate\Database\DatabaseTransactionsManager;
 use Illuminate\Database\DetectsLostConnections;
 use Illuminate\Database\Events\ConnectionEstablished;
 use Illuminate\Http\Client\Factory;
+use Illuminate\Http\Exceptions\HttpResponseException;
 use Illuminate\Http\Request;
 use Illuminate\Mail\Events\MessageSending;
 use Illuminate\Mail\Events\MessageSent;
@@ -48,6 +50,12 @@ final class Nemcon extends ServiceProvider
     public static function onAbort(callable $work): void
     {
         self::$part?->defer(false, $work);
+    }
+
+    /** Aborts the transaction, and keeps the handler's response. Without a ticket it does nothing. */
+    public static function setRollbackOnly(): void
+    {
+        self::$part?->setRollbackOnly();
     }
 
     /** The function's calls, jobs, mail and writes to other databases take effect whatever the decision is. */
@@ -128,7 +136,7 @@ final class NemconMiddleware
         $part = Nemcon::$part = new NemconPart(app('db')->connection(), $ticket);
         NemconQueue::install();
         try {
-            $response = $part->run(fn () => $next($request));
+            $response = $part->run(fn () => NemconExceptions::watch($part, fn () => $next($request)));
         } catch (NemconFailure $failure) {
             $response = $this->failed(500, $failure->getMessage());
         } finally {
@@ -155,6 +163,54 @@ final class NemconMiddleware
     {
         logger()->error("nemcon: A request with a ticket is rolled back: $why");
         return new Response('', $status, ['Nemcon-Failure' => substr(preg_replace('/[^ -~]/', '?', $why), 0, 300)]);
+    }
+}
+
+/** Stands in for the exception handler, since a response does not always tell that an exception has caused it. */
+final class NemconExceptions implements ExceptionHandler
+{
+    private function __construct(private NemconPart $part, private ExceptionHandler $handler)
+    {
+    }
+
+    public static function watch(NemconPart $part, Closure $work): Response
+    {
+        $handler = app(ExceptionHandler::class);
+        app()->instance(ExceptionHandler::class, new self($part, $handler));
+        try {
+            return $work();
+        } finally {
+            app()->instance(ExceptionHandler::class, $handler);
+        }
+    }
+
+    public function render($request, Throwable $e)
+    {
+        // Laravel treats this exception as a way to return a response, and not as a failure.
+        if (!$e instanceof HttpResponseException) {
+            $this->part->noteException();
+        }
+        return $this->handler->render($request, $e);
+    }
+
+    public function report(Throwable $e)
+    {
+        return $this->handler->report($e);
+    }
+
+    public function shouldReport(Throwable $e)
+    {
+        return $this->handler->shouldReport($e);
+    }
+
+    public function renderForConsole($output, Throwable $e)
+    {
+        return $this->handler->renderForConsole($output, $e);
+    }
+
+    public function __call(string $method, array $arguments): mixed
+    {
+        return $this->handler->$method(...$arguments);
     }
 }
 
@@ -313,6 +369,8 @@ final class NemconPart
     private array $effects = [];
     /** For each savepoint, how many effects came before it. */
     private array $marks = [];
+    private bool $isRollbackOnly = false;
+    private bool $hasRenderedException = false;
 
     public function __construct(private Connection $db, private string $ticket)
     {
@@ -334,9 +392,17 @@ final class NemconPart
                 $this->session->join();
             });
             $response = $this->withLentPdo($handler);
-            if (!$response->isServerError()) {
-                $this->ownStep($this->session->prepare(...));
-                $this->state = 'prepared';
+            if ($response->isServerError()) {
+                return $response;
+            }
+            if ($this->isRollbackOnly) {
+                $response->headers->set('Nemcon-Rollback', 'always');
+                return $response;
+            }
+            $this->ownStep($this->session->prepare(...));
+            $this->state = 'prepared';
+            if ($this->hasRenderedException && $response->getStatusCode() < 400) {
+                $response->headers->set('Nemcon-Rollback', 'after-call');
             }
             return $response;
         } finally {
@@ -351,6 +417,19 @@ final class NemconPart
     {
         $this->ownStep(NemconSidecar::url(...));
         $this->effects[] = (object) ['work' => $work, 'afterCommit' => $afterCommit, 'isUndone' => false];
+    }
+
+    public function setRollbackOnly(): void
+    {
+        if ($this->state !== 'open' && $this->state !== 'aborted') {
+            throw new NemconFailure('INVALID_REQUEST Nemcon::setRollbackOnly() was called after the response.');
+        }
+        $this->isRollbackOnly = true;
+    }
+
+    public function noteException(): void
+    {
+        $this->hasRenderedException = true;
     }
 
     public function noteCall(): void
@@ -458,8 +537,10 @@ final class NemconPart
         if ($response instanceof StreamedResponse) {
             $this->refuse('A streamed response would run after the transaction.');
         }
-        if ($response->getStatusCode() < 400 && array_filter($this->effects, fn ($it) => !$it->work && $it->isUndone)) {
-            $this->refuse("A local rollback can't undo a call to a service. Answer with a status of 400 or more.");
+        $reportsFailure = $response->getStatusCode() >= 400 || $this->isRollbackOnly || $this->hasRenderedException;
+        if (!$reportsFailure && array_filter($this->effects, fn ($it) => !$it->work && $it->isUndone)) {
+            $remedy = 'Call Nemcon::setRollbackOnly(), or answer with a status of 400 or more.';
+            $this->refuse("A local rollback can't undo a call to a service. $remedy");
         }
     }
 

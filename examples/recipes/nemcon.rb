@@ -24,6 +24,9 @@ module Nemcon
 
     def on_abort(&work) = part&.defer { |has_committed| work.call unless has_committed }
 
+    # Aborts the transaction, and keeps the handler's response. Without a ticket it does nothing.
+    def set_rollback_only = part&.set_rollback_only
+
     # The block's calls, jobs, mail and writes to other databases take effect whatever the decision is.
     def outside(&block) = serve(Request.new("none"), &block)
 
@@ -222,6 +225,7 @@ module Nemcon
 
     def initialize(db, env)
       @db = db
+      @env = env
       @thread = Thread.current
       @ticket = env["HTTP_NEMCON_TICKET"]
       @deferred = Deferred.new(env)
@@ -234,9 +238,15 @@ module Nemcon
       response = handle(&handler)
       return response if response[0] >= 500
 
-      finish(response[0])
+      check_ending(response[0])
+      return response if @is_rollback_only
+
+      finish
       transaction = @ticket[/[^~]*/]
       response
+    rescue StandardError
+      note_exception
+      raise
     ensure
       roll_back
       abandon(@failure&.message || "OPERATION_FAILED The request has failed.") unless transaction
@@ -254,7 +264,24 @@ module Nemcon
       @deferred.add(local_state, &block)
     end
 
+    def set_rollback_only
+      raise Failure, "INVALID_REQUEST Nemcon.set_rollback_only was called after the response." if @transaction
+
+      @is_rollback_only = true
+      nil
+    end
+
+    def note_exception = @has_exception = true
+
     def note_call = @calls << local_state
+
+    # The value for the header Nemcon-Rollback, if the response's status hides a failure.
+    def rollback_header(status)
+      return if status >= 500
+      return "always" if @is_rollback_only
+
+      "after-call" if status < 400 && exception?
+    end
 
     def refuse(why) = fail_with(Failure.new("INVALID_REQUEST #{why}"))
 
@@ -320,12 +347,19 @@ module Nemcon
       raise @failure if @failure
     end
 
-    def finish(status)
+    # Warden reports a failure by `throw`, and sets this key before its failure app answers.
+    def exception? = @has_exception || @env.key?("warden.options")
+
+    def check_ending(status)
       check_open
       refuse("A local transaction was left open, or ended twice.") unless @db.open_transactions == 1
-      if status < 400 && @calls.any? { _1&.rolledback? }
-        refuse("A local rollback can't undo a call to a service. Answer with a status of 400 or more.")
-      end
+      return if status >= 400 || rollback_header(status) || @calls.none? { _1&.rolledback? }
+
+      refuse("A local rollback can't undo a call to a service. " \
+             "Call Nemcon.set_rollback_only, or answer with a status of 400 or more.")
+    end
+
+    def finish
       @deferred.note_rollbacks
       own_step { prepare }
       raise @failure if @failure # Another thread was refused meanwhile.
@@ -473,7 +507,7 @@ module Nemcon
         return failed(400, "TICKET_REFUSED This is no ticket.")
       end
 
-      request.part = Part.for(env)
+      request.part = env["nemcon.part"] = Part.for(env)
       request.part.run { @app.call(env) }
     rescue Failure => e
       failed(500, e.message)
@@ -482,6 +516,25 @@ module Nemcon
     def failed(status, why)
       Nemcon.log("A request with a ticket is rolled back: #{why}")
       [status, { "nemcon-failure" => why.b.gsub(/[^ -~]/n, "?")[0, 300] }, []]
+    end
+  end
+
+  # Adds the header Nemcon-Rollback. It is the first middleware, so that it also sees what `exceptions_app` answers.
+  class RollbackHeader
+    def initialize(app) = @app = app
+
+    def call(env)
+      status, headers, body = response = @app.call(env)
+      rollback = env["nemcon.part"]&.rollback_header(status.to_i)
+      rollback ? [status, headers.merge("nemcon-rollback" => rollback), body] : response
+    end
+  end
+
+  # Shows the part each exception that leaves an action, whether `rescue_from` or a middleware renders it.
+  module Controller
+    def rescue_with_handler(...)
+      Nemcon.part&.note_exception
+      super
     end
   end
 
@@ -609,6 +662,7 @@ module Nemcon
   # Installs all of the above.
   class Railtie < Rails::Railtie
     config.app_middleware.insert_before ActionDispatch::Callbacks, Middleware
+    config.app_middleware.unshift RollbackHeader
     config.after_initialize do |app|
       raise "nemcon.rb needs the isolation_level :thread." if app.config.active_support.isolation_level == :fiber
     end
@@ -627,6 +681,7 @@ module Nemcon
       end
     end
     ActiveSupport.on_load(:active_record_sqlite3adapter) { prepend SqliteWaits if ActiveRecord::VERSION::MAJOR < 8 }
+    ActiveSupport.on_load(:action_controller) { prepend Controller }
     ActiveSupport.on_load(:action_mailer) { Mail::Message.prepend(AfterCommit.new(:deliver, :deliver!)) }
     ActiveSupport.on_load(:active_job) do
       prepend AfterCommit.new(:enqueue)

@@ -73,7 +73,12 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
   });
   const request = (steps: readonly string[], headers = {}): [string, RequestInit] => [
     `${application().origin}/steps`,
-    { method: "POST", headers: { "Content-Type": "application/json", ...headers }, body: JSON.stringify({ steps }) },
+    {
+      method: "POST",
+      headers: { "Content-Type": "application/json", ...headers },
+      body: JSON.stringify({ steps }),
+      redirect: "manual",
+    },
   ];
   const seen = async () => String(await site().run("SELECT coalesce(sum(n), 0) FROM seen"));
   let logStart = 0;
@@ -92,7 +97,8 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     const body = await response.text();
     // Even a caller that ignores the status can't commit a failed request.
     const { kind: outcome } = await ((await decide()) ? tx.commit() : tx.abort());
-    return { outcome, status: response.status, failure: response.headers.get("nemcon-failure"), body };
+    const [failure, rollback] = [response.headers.get("nemcon-failure"), response.headers.get("nemcon-rollback")];
+    return { outcome, status: response.status, failure, rollback, body };
   }
 
   const traps = TRAPS.filter(({ only = [] }) => only.every((each) => each === framework || each === kind));
@@ -230,6 +236,32 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     const steps = ["BEGIN", callee().call, "ROLLBACK"];
     const ended = await joined(steps, undefined, { "Nemcon-Context": "c1" });
     expect(ended).toMatchObject({ outcome: "aborted", failure: expect.stringContaining("can't undo a call") });
+    expect(ended.failure).toMatch(/set_?rollback_?only/i);
+  });
+
+  test.for([
+    ["REFUSE sold out", "always"],
+    ["REJECT sold out", "after-call"],
+    ["ESCAPE", "after-call"],
+  ] as const)("%s keeps its redirect after a local rollback around a call, and says %s", async ([step, rollback]) => {
+    const steps = ["BEGIN", callee().call, "ROLLBACK", step];
+    const ended = await joined(steps, async () => false, { "Nemcon-Context": "c1" });
+    expect(ended, log()).toMatchObject({ status: 302, failure: null, rollback });
+    const plain = await fetch(...request([step]));
+    expect([plain.status, plain.headers.get("nemcon-rollback")]).toEqual([302, null]);
+  });
+
+  test("a request that is rollback-only is not prepared, and one with a rendered exception is", async () => {
+    expect(await joined([WRITE, "ON ABORT LOG given up", "REFUSE no"]), log()).toMatchObject({ outcome: "aborted" });
+    await logs("given up");
+    expect(await seen()).toBe("0");
+    expect(await joined([WRITE, "REJECT no"]), log()).toMatchObject({ outcome: "committed" });
+    expect(await seen()).toBe("1");
+  });
+
+  test("a failure of the request wins over rollback-only", async () => {
+    const ended = await joined(["TRY END", "REFUSE no"]);
+    expect(ended).toMatchObject({ status: 500, failure: expect.stringMatching(/^INVALID_REQUEST /), rollback: null });
   });
 }
 

@@ -9,10 +9,13 @@ use Illuminate;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Contracts\Queue\ShouldQueue;
 use Illuminate\Database\Events\TransactionBeginning;
+use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Http\Request;
 use Illuminate\Support\Facades\{DB, Event, Facade, Http, Mail, Queue, Route};
+use Illuminate\Validation\ValidationException;
 use RuntimeException;
-use Symfony\Component\HttpFoundation\StreamedResponse;
+use Symfony\Component\HttpFoundation\{RedirectResponse, Response, StreamedResponse};
+use Symfony\Component\HttpKernel\Exception\HttpException;
 use Throwable;
 
 error_reporting(E_ALL & ~E_DEPRECATED);
@@ -49,7 +52,8 @@ final class UniqueJob extends StepJob implements ShouldBeUnique
 final class Steps
 {
     public int $status = 200;
-    public bool $isStreamed = false;
+    /** The response that a step has chosen. */
+    public ?Response $response = null;
 
     public function answer(string $step): object
     {
@@ -79,18 +83,30 @@ final class Steps
             'OTHER', 'CACHE' => $this->sql(strtolower($word), $rest),
             'OUTSIDE' => Nemcon::outside($later),
             'SEND' => $this->sql(null, "INSERT INTO outbox (topic, body) VALUES ('events', '$rest')"),
-            'CALL' => $this->call(...explode(' ', $rest, 2)),
+            'CALL' => $this->call('post', ...explode(' ', $rest, 2)),
+            'PUT' => $this->call('put', ...explode(' ', $rest, 2)),
             'AFTER COMMIT', 'HOOK' => DB::afterCommit($later),
             'ON ABORT' => Nemcon::onAbort($later),
             'TERMINATING' => app()->terminating($later),
-            'HANDLED' => Event::listen(Illuminate\Foundation\Http\Events\RequestHandled::class, $later),
+            'HANDLED' => Event::listen(RequestHandled::class, $later),
+            'APPEND' => Event::listen(function (RequestHandled $event) use ($rest) {
+                $event->response->setContent($event->response->getContent() . $rest);
+            }),
+            'TERMINABLE' => Terminable::$work = $later,
             'JOB' => dispatch(new StepJob($rest)),
             'UNIQUE' => dispatch(new UniqueJob($rest)),
             'MAIL' => Mail::raw('.', fn ($mail) => $mail->from('a@example.com')->to('b@example.com')->subject($rest)),
             'LOG' => logger()->error($rest),
             'SAVE' => Stock::updateOrCreate(['id' => strtok($rest, ' ')], ['free' => strtok(' ')]),
             'STATUS' => $this->status = (int) $rest,
-            'STREAM' => $this->isStreamed = true,
+            'STREAM' => $this->response = new StreamedResponse(fn () => $rest && print(json_encode($later()))),
+            'WAIT' => $this->waitFor($rest),
+            'DIE' => is_file($rest) && unlink($rest) && posix_kill(getmypid(), 9),
+            'REFUSE' => $this->refuse($rest),
+            'REJECT' => throw ValidationException::withMessages(['steps' => $rest])->redirectTo('/shop'),
+            'ESCAPE' => throw new Escape(),
+            'EMPTY' => session()->forget('cart'),
+            'RENEW' => session()->migrate(true),
             'SLEEP' => usleep(1000 * (int) $rest),
             'RAISE' => throw new RuntimeException('The handler has failed.'),
             'RECONNECT' => DB::reconnect(),
@@ -98,6 +114,19 @@ final class Steps
             default => $this->sql(null, $step),
         };
         return is_array($answer) ? $answer : [];
+    }
+
+    private function refuse(string $message): void
+    {
+        Nemcon::setRollbackOnly();
+        $this->response = redirect('/shop')->with('message', $message);
+    }
+
+    private function waitFor(string $file): void
+    {
+        while (!file_exists($file)) {
+            usleep(5_000);
+        }
     }
 
     private function begin(string $modes): void
@@ -122,9 +151,9 @@ final class Steps
         return [];
     }
 
-    private function call(string $url, string $body = '{}'): array
+    private function call(string $method, string $url, string $body = '{}'): array
     {
-        $response = Http::withBody($body, 'application/json')->post($url);
+        $response = Http::withBody($body, 'application/json')->$method($url);
         logger()->error("a call was answered by {$response->body()}");
         return ['status' => $response->status(), 'body' => $response->body()];
     }
@@ -142,7 +171,34 @@ final class Errors extends Illuminate\Foundation\Exceptions\Handler
 {
     public function render($request, Throwable $error)
     {
-        return response('failed', 500);
+        if ($error instanceof ValidationException || $error instanceof Escape) {
+            return parent::render($request, $error);
+        }
+        return response('failed', $error instanceof HttpException ? $error->getStatusCode() : 500);
+    }
+}
+
+/** Its response is Symfony's, which does not remember the exception. */
+final class Escape extends RuntimeException
+{
+    public function render(): Response
+    {
+        return new RedirectResponse('/shop');
+    }
+}
+
+final class Terminable
+{
+    public static ?\Closure $work = null;
+
+    public function handle(Request $request, \Closure $next): Response
+    {
+        return $next($request);
+    }
+
+    public function terminate(): void
+    {
+        value(self::$work);
     }
 }
 
@@ -160,12 +216,33 @@ $url = getenv('DATABASE');
 $sqlite = fn ($file) => ['driver' => 'sqlite', 'database' => $file, 'foreign_key_constraints' => true];
 $own = str_starts_with($url, '/') ? $sqlite($url) : ['url' => $url];
 $others = ['other' => $sqlite("$folder/other.db"), 'cache' => $sqlite("$folder/cache.db")];
+if (getenv('CACHE_DATABASE')) {
+    $others['cache'] = $own;
+}
+$own['options'] = [\PDO::ATTR_PERSISTENT => (bool) getenv('PERSISTENT')];
+$sessions = ['server' => 'file', 'database' => 'database', 'cookie' => 'cookie'][getenv('SESSIONS') ?: 'server'];
+$limiter = getenv('LIMITER') ?: 'array';
 $app = new Illuminate\Foundation\Application($folder);
 $app['env'] = 'production';
 $app->instance('config', new Illuminate\Config\Repository([
+    'app' => ['key' => str_repeat('k', 32), 'cipher' => 'AES-256-CBC', 'locale' => 'en', 'fallback_locale' => 'en'],
     'database' => ['default' => 'own', 'connections' => ['own' => $own, 'second' => $own, ...$others]],
     'logging' => ['default' => 'own', 'channels' => ['own' => ['driver' => 'single', 'path' => "$folder/service.log"]]],
-    'cache' => ['default' => 'array', 'stores' => ['array' => ['driver' => 'array']]],
+    'cache' => ['default' => 'array', 'limiter' => $limiter, 'stores' => [
+        'array' => ['driver' => 'array'],
+        'file' => ['driver' => 'file', 'path' => "$folder/cache"],
+        'database' => ['driver' => 'database', 'table' => 'cache'],
+    ]],
+    'auth' => [
+        'defaults' => ['guard' => 'web'],
+        'guards' => ['web' => ['driver' => 'session', 'provider' => 'users']],
+        'providers' => ['users' => ['driver' => 'database', 'table' => 'users']],
+    ],
+    'session' => [
+        'driver' => $sessions, 'files' => "$folder/sessions", 'table' => 'sessions', 'block_store' => 'file',
+        'cookie' => 'shop', 'path' => '/', 'domain' => null, 'secure' => false, 'same_site' => 'lax',
+        'lifetime' => 120, 'expire_on_close' => false, 'lottery' => [0, 1],
+    ],
     'queue' => ['default' => 'worker', 'connections' => ['worker' => ['driver' => 'worker']]],
     'mail' => ['default' => 'log', 'mailers' => ['log' => ['transport' => 'log']]],
     'view' => ['paths' => [], 'compiled' => $folder],
@@ -174,9 +251,11 @@ $app->instance('request', $request = Request::capture());
 $app->singleton(Illuminate\Contracts\Http\Kernel::class, Kernel::class);
 $app->singleton(Illuminate\Contracts\Debug\ExceptionHandler::class, Errors::class);
 Facade::setFacadeApplication($app);
-foreach (['Database', 'Filesystem', 'View', 'Cache', 'Bus', 'Queue', 'Mail'] as $name) {
+$providers = ['Database', 'Filesystem', 'View', 'Cache', 'Bus', 'Queue', 'Mail', 'Auth'];
+foreach ([...$providers, 'Cookie', 'Encryption', 'Session', 'Translation', 'Validation'] as $name) {
     $app->register("Illuminate\\$name\\{$name}ServiceProvider");
 }
+$app->register(Illuminate\Hashing\HashServiceProvider::class);
 $app->register(Nemcon::class);
 Queue::addConnector('worker', fn () => new Worker());
 // The listener of the manual. Its table is one that every file with a participant has.
@@ -184,6 +263,53 @@ Event::listen(fn (TransactionBeginning $event) => $event->connection->getDriverN
     ? $event->connection->statement('DELETE FROM nemcon_meta WHERE 0')
     : null);
 
+// The first request makes what the stores need, before it joins.
+$app->booted(function () use ($folder, $sessions, $limiter) {
+    flock($lock = fopen("$folder/stores.lock", 'c'), LOCK_EX);
+    if (is_dir("$folder/sessions")) {
+        return;
+    }
+    if ($sessions === 'database') {
+        DB::statement('CREATE TABLE IF NOT EXISTS sessions (id text PRIMARY KEY, payload text, last_activity integer,
+            user_id integer, ip_address text, user_agent text)');
+    }
+    if ($limiter === 'database') {
+        DB::statement('CREATE TABLE IF NOT EXISTS cache (key text PRIMARY KEY, value text, expiration integer)');
+    }
+    mkdir("$folder/sessions");
+});
+
+$web = [
+    Terminable::class,
+    Illuminate\Cookie\Middleware\EncryptCookies::class,
+    Illuminate\Cookie\Middleware\AddQueuedCookiesToResponse::class,
+    Illuminate\Session\Middleware\StartSession::class,
+    Illuminate\Foundation\Http\Middleware\VerifyCsrfToken::class,
+];
+Route::middleware($web)->group(function () {
+    Route::get('/shop/add', function () {
+        session()->push('cart', 'lamp');
+        return redirect('/shop');
+    });
+    Route::get('/shop', fn () => sprintf(
+        '<!DOCTYPE html><p id="cart">%d</p><p id="message">%s</p><form method="post" action="/orders/shop">%s'
+            . '<input type="text" name="steps"><button type="submit">Order</button></form>',
+        count(session('cart', [])),
+        e(session('errors')?->first() ?? session('message')),
+        csrf_field(),
+    ));
+    $order = function (Request $request) {
+        if (!session('cart')) {
+            return redirect('/shop')->with('message', 'Your cart is empty.');
+        }
+        $steps = new Steps();
+        array_map($steps->answer(...), json_decode($request->input('steps')));
+        $placed = fn () => redirect('/shop')->with('message', 'Placed.');
+        return $steps->response ?? ($steps->status === 200 ? $placed() : response('', $steps->status));
+    };
+    Route::post('/orders/shop', $order);
+    Route::post('/orders/shop/blocking', $order)->block(600, 600);
+});
 Route::get('/health', fn () => "Laravel {$app->version()}, PHP " . PHP_VERSION);
 Route::post('/{port}', function (string $port) {
     $harness = stream_socket_client("tcp://127.0.0.1:$port");
@@ -197,14 +323,13 @@ Route::post('/{port}', function (string $port) {
         fwrite($harness, json_encode($steps->answer($name === 'a' ? "TRY $text" : "TRY SECOND $text")) . "\n");
     }
 })->where('port', '\d+');
-Route::any('/{path}', function (Request $request) {
+$listed = function (Request $request) {
     $steps = new Steps();
     $answers = array_map($steps->answer(...), $request->json('steps'));
-    if ($steps->isStreamed) {
-        return new StreamedResponse(fn () => null);
-    }
-    return response(['answers' => $answers, 'run' => bin2hex(random_bytes(16))], $steps->status);
-})->where('path', '.*');
+    return $steps->response ?? response(['answers' => $answers, 'run' => bin2hex(random_bytes(16))], $steps->status);
+};
+Route::post('/orders/limited', $listed)->middleware(Illuminate\Routing\Middleware\ThrottleRequests::class . ':3,600');
+Route::any('/{path}', $listed)->where('path', '.*');
 
 $kernel = $app->make(Illuminate\Contracts\Http\Kernel::class);
 $kernel->terminate($request, $kernel->handle($request)->send());

@@ -11,6 +11,14 @@
  * | BEGIN, COMMIT, ROLLBACK           | a local transaction, by the framework                                |
  * | TRY step                          | catches the step's error                                             |
  * | CALL URL JSON                     | posts by the framework's client, and returns `status` and `body`     |
+ * | PUT URL JSON                      | is like CALL, with the method PUT                                    |
+ * | REFUSE TEXT                       | sets rollback-only, and redirects to `/shop` with this message       |
+ * | REJECT TEXT                       | throws what the framework renders as such a redirect                 |
+ * | ESCAPE                            | throws what renders itself, or `exceptions_app`, as a redirect       |
+ * | EMPTY CART, RENEW                 | empties the session's cart, or gives the session a new id            |
+ * | DIE PATH                          | if the file exists, deletes it and kills the handler's process       |
+ * | WAIT PATH                         | waits until the file exists                                          |
+ * | STREAM step                       | answers with a streamed response, whose body is the step's answer    |
  * | STATUS N, RAISE, SLEEP MS         | sets the response's status, throws, or waits                         |
  * | SAVE ID FREE                      | reads and writes a row of `stock` by a model                         |
  * | SEND N                            | inserts a message for the topic `events` into `outbox`               |
@@ -21,10 +29,19 @@
  * | STRAY, OPEN, RECONNECT, RETURN    | one rollback or one begin too many; reopens or gives up a connection |
  * | THREAD, POOL, UNKNOWN step        | Rails: in a new thread, a pool's, or one from before the request     |
  * | LATE step                         | Rails: in a new thread, after the response                           |
+ * | FIBER step                        | Rails: in a new fiber                                                |
  * | HOOK, JOBS step                   | Rails from 7.2: `after_all_transactions_commit`, `perform_all_later` |
  * | RETRY, UNIQUE, TERMINATING step   | Laravel: in three attempts, a unique job, or after the response      |
  * | HANDLED step                      | Laravel: after the middleware, before the response                   |
- * | STREAM                            | Laravel: answers with a streamed response                            |
+ * | APPEND TEXT                       | Laravel: adds to the response's body after the middleware            |
+ * | TERMINABLE step                   | Laravel's shop: in a route's terminable middleware                   |
+ *
+ * A shop has a session, whose store the variable SESSIONS chooses: `server` (the default), `database` or `cookie`.
+ * `GET /shop/add` puts an item into the cart. `GET /shop` shows the cart's size, the flash message, and a form that posts
+ * `steps` to `/orders/shop`. In Laravel, `/orders/shop/blocking` also locks the session.
+ *
+ * Laravel's `POST /orders/limited` allows three requests, and counts them in the default connection if LIMITER is
+ * `database`. PERSISTENT makes that connection persistent. CACHE_DATABASE gives the connection `cache` the same database.
  */
 
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";

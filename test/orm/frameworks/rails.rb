@@ -20,6 +20,36 @@ class LoggedMail
   def deliver!(mail) = Rails.logger.error(mail.subject)
 end
 
+# Keeps sessions in the application's database. Like the gem activerecord-session_store, it inserts a row as soon as
+# it misses one, under a new id.
+class DatabaseStore < ActionDispatch::Session::AbstractSecureStore
+  private
+
+  def find_session(_request, id) = row_for(id).then { |row, own_id| [own_id, JSON.parse(row.data)] }
+
+  def write_session(_request, id, data, _options)
+    row, own_id = row_for(id)
+    row.update!(data: data.to_json)
+    own_id
+  end
+
+  def delete_session(request, _id, options)
+    StoredSession.where(id: current_session_id(request)&.private_id).delete_all
+    generate_sid unless options[:drop]
+  end
+
+  def row_for(id)
+    row = id && StoredSession.find_by(id: id.private_id)
+    row ? [row, id] : generate_sid.then { [StoredSession.create!(id: _1.private_id, data: "{}"), _1] }
+  end
+end
+
+# An exception that the controller renders as a redirect.
+class Rejection < StandardError; end
+
+# An exception that leaves the controller, and that `exceptions_app` renders as a redirect.
+class Escape < StandardError; end
+
 class Shop < Rails::Application
   config.load_defaults Rails::VERSION::STRING.to_f
   config.root = Dir.pwd
@@ -32,11 +62,20 @@ class Shop < Rails::Application
   config.action_controller.default_protect_from_forgery = false
   config.active_job.queue_adapter = :async
   config.active_record.migration_error = false
+  config.cache_store = :file_store, "cache"
+  stores = { "server" => :cache_store, "database" => DatabaseStore, "cookie" => :cookie_store }
+  config.session_store stores.fetch(ENV.fetch("SESSIONS", "server")), key: "shop"
+  config.exceptions_app = lambda do |env|
+    next [302, { "location" => "/shop" }, []] if env["action_dispatch.exception"].is_a?(Escape)
+
+    ActionDispatch::PublicExceptions.new(Rails.public_path).call(env)
+  end
 end
 
 url = ARGV.fetch(0)
 own = url.start_with?("/") ? { "adapter" => "sqlite3", "database" => url, "timeout" => 200_000 } : { "url" => url }
 others = %w[other cache].to_h { [_1, { "adapter" => "sqlite3", "database" => "#{_1}.db", "timeout" => 200_000 }] }
+others["cache"] = own if ENV.key?("CACHE_DATABASE")
 FileUtils.mkdir_p("config")
 File.write("config/database.yml", { Rails.env.to_s => { "primary" => own.merge("pool" => 32), **others } }.to_json)
 Shop.initialize!
@@ -51,6 +90,14 @@ end
 class Cache < ActiveRecord::Base
   self.abstract_class = true
   establish_connection :cache
+end
+
+class StoredSession < ActiveRecord::Base
+  self.table_name = "sessions"
+end
+
+if ENV["SESSIONS"] == "database"
+  StoredSession.connection.execute("CREATE TABLE IF NOT EXISTS sessions (id text PRIMARY KEY, data text)")
 end
 
 class Current < ActiveSupport::CurrentAttributes
@@ -74,9 +121,10 @@ end
 
 # Runs steps, and adds what each has returned to `answers`.
 class Steps
-  attr_reader :status
+  attr_reader :status, :refusal, :streamed
 
-  def initialize(steps, answers)
+  def initialize(steps, answers, request = nil)
+    @request = request
     @steps = steps
     @answers = answers
     @status = 200
@@ -126,7 +174,9 @@ class Steps
     when "OTHER" then sql(Other.connection, rest)
     when "CACHE" then sql(Cache.connection, rest)
     when "SEND" then sql(db, "INSERT INTO outbox (topic, body) VALUES ('events', '#{rest}')")
-    when "CALL" then call(*rest.split(" ", 2))
+    when "FIBER" then Fiber.new { run(rest) }.resume
+    when "CALL" then call("POST", *rest.split(" ", 2))
+    when "PUT" then call("PUT", *rest.split(" ", 2))
     when /\A[A-Z]+\z/ then effect(word, rest) || sql(db, step)
     else effect(word, rest)
     end
@@ -145,6 +195,14 @@ class Steps
     when "STATUS" then @status = rest.to_i
     when "SLEEP" then sleep(rest.to_i / 1000.0)
     when "RAISE" then raise "The handler has failed."
+    when "STREAM" then @streamed = Enumerator.new { |body| body << run(rest).to_json }
+    when "WAIT" then sleep 0.005 until File.exist?(rest)
+    when "DIE" then die(rest)
+    when "REFUSE" then refuse(rest)
+    when "REJECT" then raise Rejection, rest
+    when "ESCAPE" then raise Escape
+    when "EMPTY" then @request.session.delete(:cart)
+    when "RENEW" then renew_session
     when "STRAY" then db.rollback_transaction if db.transaction_open?
     when "OPEN" then db.begin_transaction
     when "RECONNECT" then db.reconnect!
@@ -152,6 +210,24 @@ class Steps
     else return
     end
     {}
+  end
+
+  def die(file)
+    return unless File.exist?(file)
+
+    File.delete(file)
+    Process.kill(:KILL, Process.pid)
+  end
+
+  def refuse(message)
+    Nemcon.set_rollback_only
+    @refusal = message
+  end
+
+  def renew_session
+    cart = @request.session[:cart]
+    @request.reset_session
+    @request.session[:cart] = cart
   end
 
   def save(id, free)
@@ -177,8 +253,11 @@ class Steps
     { rows: connection.uncached { connection.select_rows(text) }.map { |row| row.map { _1&.to_s } } }
   end
 
-  def call(url, body = "{}")
-    response = Net::HTTP.post(URI(url), body, "Content-Type" => "application/json")
+  def call(method, url, body = "{}")
+    uri = URI(url)
+    response = Net::HTTP.start(uri.hostname, uri.port) do |http|
+      http.send_request(method, uri.request_uri, body, "Content-Type" => "application/json")
+    end
     Rails.logger.error("a call was answered by #{response.body}")
     { status: response.code.to_i, body: response.body.to_s.force_encoding("UTF-8") }
   end
@@ -207,10 +286,44 @@ class Harness
   end
 end
 
-class StepsController < ActionController::Base
+class ApplicationController < ActionController::Base
+  rescue_from(Rejection) { |error| back_to_shop(error.message) }
+
+  private
+
+  def back_to_shop(message) = redirect_to("/shop", notice: message)
+end
+
+class ShopController < ApplicationController
+  protect_from_forgery with: :exception
+
+  PAGE = <<~HTML
+    <!DOCTYPE html><p id="cart"><%= session[:cart]&.size || 0 %></p><p id="message"><%= notice %></p>
+    <%= form_tag "/orders/shop" do %><input type="text" name="steps"><button type="submit">Order</button><% end %>
+  HTML
+
+  def show = render(inline: PAGE)
+
+  def add
+    session[:cart] = [*session[:cart], "lamp"]
+    redirect_to "/shop"
+  end
+
+  def order
+    return back_to_shop("Your cart is empty.") if session[:cart].blank?
+
+    steps = Steps.new(JSON.parse(params.fetch(:steps)).each, [], request).tap(&:run_all)
+    steps.status == 200 ? back_to_shop(steps.refusal || "Placed.") : head(steps.status)
+  end
+end
+
+class StepsController < ApplicationController
   def listed
     answers = []
-    steps = Steps.new(JSON.parse(request.raw_post).fetch("steps").each, answers).tap(&:run_all)
+    steps = Steps.new(JSON.parse(request.raw_post).fetch("steps").each, answers, request).tap(&:run_all)
+    return back_to_shop(steps.refusal) if steps.refusal
+    return stream(steps.streamed) if steps.streamed
+
     render json: { answers: answers, run: SecureRandom.hex }, status: steps.status
   end
 
@@ -227,11 +340,22 @@ class StepsController < ActionController::Base
       head harness.status
     end
   end
+
+  private
+
+  def stream(body)
+    # Rack would otherwise read the whole body for an ETag.
+    headers["Last-Modified"] = Time.now.httpdate
+    self.response_body = body
+  end
 end
 
 Shop.routes.draw do
   get "/health" => proc { [200, {}, ["Rails #{Rails.version}, Ruby #{RUBY_VERSION}"]] }
   post "/:port" => "steps#puppet", constraints: { port: /\d+/ }
+  get "/shop" => "shop#show"
+  get "/shop/add" => "shop#add"
+  post "/orders/shop" => "shop#order"
   post "/upload" => "steps#upload"
   match "/*path" => "steps#listed", via: :all
 end
