@@ -123,7 +123,7 @@ export class Coordinator {
   private readonly admission: Admission;
   readonly downNodes: DownNodes;
   private readonly disks: FullDisks;
-  private readonly ids: Ids;
+  readonly ids: Ids;
   private readonly closed: ClosedIds;
   private readonly options: CoordinatorOptions;
   private readonly network: CoordinatorNetwork;

@@ -19,7 +19,7 @@ import {
 } from "../../service/grpc/index.ts";
 import type { Caller, TransactionService } from "../../service/index.ts";
 import type { OnOutcome } from "../transactions/enlistment.ts";
-import type { Block } from "../ids/ids.ts";
+import { StreamIds } from "../ids/stream-ids.ts";
 import { outcomeOf, returnedBy, unpacked } from "./outcome.ts";
 import type { RefusalPace } from "../admission/pace.ts";
 import type { LocalTransactions } from "./transactions.ts";
@@ -41,8 +41,6 @@ interface Submit {
 type Answer = TaggedAnswer<Uint8Array> & Pick<Submit, "packing">;
 
 const BLOCK_IDS = 1_024;
-/** If a stream's blocks have fewer unused ids than this, it gets another block. */
-const REFILL_AT = 512;
 /** The most bytes of results in a message of several answers, since gRPC clients limit the message size. */
 const MESSAGE_BYTES = 256 * 1024;
 /** The most answers in a message. Larger ones live long enough to cost garbage collection time at both ends. */
@@ -53,7 +51,7 @@ const ANSWER_BYTES = 128;
 export interface StreamOptions {
   /** The name of the stream's caller; null: none is known. */
   readonly identity: string | null;
-  readonly coordinator: Pick<Coordinator, "openBlock" | "unusedIn" | "retire">;
+  readonly coordinator: Pick<Coordinator, "ids" | "openBlock" | "retire">;
   readonly transactions: Pick<LocalTransactions, "start">;
   readonly pace: RefusalPace;
   readonly scheduler: Pick<Scheduler, "after">;
@@ -69,8 +67,7 @@ export function serveStream(
   { identity, coordinator, transactions, pace, scheduler, elsewhere }: StreamOptions,
 ): void {
   const caller = { identity, leftMs: Number.POSITIVE_INFINITY };
-  let blocks: Block[] = [];
-  let left = 0;
+  const ids = new StreamIds(coordinator.ids);
   let open = 0;
   let ended = false;
   let gone = false;
@@ -116,13 +113,9 @@ export function serveStream(
     bytes += sizeBytes;
   };
   const refill = (): void => {
-    // Counted again, since retries use no new ids; used blocks are removed.
-    blocks = blocks.filter((each) => coordinator.unusedIn(each) > 0);
-    left = blocks.reduce((sum, each) => sum + coordinator.unusedIn(each), 0);
-    if (left >= REFILL_AT) return;
+    if (gone || !ids.isLow()) return;
     const block = coordinator.openBlock(BLOCK_IDS, identity ?? "");
-    blocks.push(block);
-    left += BLOCK_IDS;
+    ids.add(block);
     write({
       ids: {
         ...block,
@@ -136,27 +129,30 @@ export function serveStream(
   /** Starts a submit. @returns false if it was refused for load */
   const take = ({ tag, request, traceContext, packing }: Submit): boolean => {
     open += 1;
+    const sequence = ids.spend(request?.transaction ?? "");
+    const reply = (told: Answer["answer"], sizeBytes: number): void => {
+      if (sequence !== null) {
+        if (told instanceof NemconError || told.kind === "unknown") ids.keepForReuse(sequence);
+        else ids.finish(sequence);
+      }
+      answer({ tag, answer: told, packing }, sizeBytes);
+    };
     try {
       if (request === null) throw new NemconError("INVALID_REQUEST", "The message has no submit.");
       // A client sends a submit again after a lost connection, and a load balancer may have led it here.
       const other = elsewhere?.(request.transaction ?? "") ?? null;
       if (other !== null) {
-        void passOn(other, { identity, traceContext }, request).then((told) =>
-          answer({ tag, answer: told, packing }, MESSAGE_BYTES),
-        );
+        void passOn(other, { identity, traceContext }, request).then((told) => reply(told, MESSAGE_BYTES));
         return true;
       }
       const onOutcome: OnOutcome = (told, transaction) =>
-        answer({ tag, answer: outcomeOf(transaction, told, request.branches.length), packing }, resultBytes(told));
+        reply(outcomeOf(transaction, told, request.branches.length), resultBytes(told));
       transactions.start(request, caller, onOutcome, traceContext);
       pace.taken();
-      // A refused request does not use its id.
-      if (request.transaction !== null) left -= 1;
-      if (left < REFILL_AT) refill();
       return true;
     } catch (thrown) {
       const error = NemconError.from(thrown);
-      answer({ tag, answer: refusalIn(packing, request?.transaction ?? null, error) }, ANSWER_BYTES);
+      reply(refusalIn(packing, request?.transaction ?? null, error), ANSWER_BYTES);
       if (error.reason !== "OVERLOADED") return true;
       pace.refused();
       return false;
@@ -165,8 +161,7 @@ export function serveStream(
   const leave = (): void => {
     gone = true;
     pause?.cancel();
-    for (const block of blocks) coordinator.retire(block);
-    blocks = [];
+    for (const block of ids.release()) coordinator.retire(block);
   };
 
   refill();
@@ -179,6 +174,7 @@ export function serveStream(
     }
     let refused = false;
     for (const submit of submits) if (!take(submit)) refused = true;
+    refill();
     if (refused) hold();
   });
   stream.on("drain", resume);

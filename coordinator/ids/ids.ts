@@ -31,6 +31,10 @@ interface OpenBlock {
   low: number;
   /** How many ids are unused. */
   left: number;
+  /** An id is spent once a request has named it. Every used id is spent, while a spent one may stay unused. */
+  readonly spent: Uint8Array;
+  /** How many ids are not spent. */
+  unspent: number;
 }
 
 export class Ids {
@@ -67,7 +71,8 @@ export class Ids {
   openBlock(count: number, caller = ""): Block {
     const first = this.nextSequence;
     this.nextSequence += count;
-    this.blocks.push({ first, count, caller, used: new Uint8Array(count), low: 0, left: count });
+    const [used, spent] = [new Uint8Array(count), new Uint8Array(count)];
+    this.blocks.push({ first, count, caller, used, low: 0, left: count, spent, unspent: count });
     return { first, count, prefix: this.prefix };
   }
 
@@ -83,13 +88,30 @@ export class Ids {
     return block?.first === first ? block.left : 0;
   }
 
+  /** How many ids of a block no request has named. */
+  unspentIn({ first }: Block): number {
+    const block = this.blocks[this.indexOf(first)];
+    return block?.first === first ? block.unspent : 0;
+  }
+
+  /** Notes that a request has named the id with this sequence number. The id stays usable. */
+  spend(sequence: number): void {
+    const block = this.blocks[this.indexOf(sequence)];
+    if (block !== undefined) spendIn(block, sequence);
+  }
+
   /** Marks an id as used. @returns whether it was given out and unused */
   use(id: TransactionId): boolean {
-    const sequence = this.mine(id);
-    if (sequence === null) return false;
+    const sequence = this.sequenceOf(id);
+    return sequence !== null && this.useSequence(sequence);
+  }
+
+  /** As `use`, by the id's sequence number. */
+  useSequence(sequence: number): boolean {
     const at = this.indexOf(sequence);
     const block = this.blocks[at];
     if (block === undefined || !isUnusedIn(block, sequence)) return false;
+    spendIn(block, sequence);
     block.used[sequence - block.first] = 1;
     block.left -= 1;
     while (block.low < block.count && block.used[block.low] === 1) block.low += 1;
@@ -105,7 +127,7 @@ export class Ids {
 
   /** The caller to whom an id was given that is unused; null: it is used, or was not given out. */
   holderOf(id: TransactionId): string | null {
-    const sequence = this.mine(id);
+    const sequence = this.sequenceOf(id);
     if (sequence === null) return null;
     const block = this.blocks[this.indexOf(sequence)];
     return block !== undefined && isUnusedIn(block, sequence) ? block.caller : null;
@@ -113,7 +135,7 @@ export class Ids {
 
   /** Whether this incarnation has given out the id. */
   wasGiven(id: TransactionId): boolean {
-    const sequence = this.mine(id);
+    const sequence = this.sequenceOf(id);
     return sequence !== null && sequence >= this.first && sequence < this.nextSequence;
   }
 
@@ -134,15 +156,16 @@ export class Ids {
     return ranges;
   }
 
-  private idOf(sequence: number, group = ""): TransactionId {
-    return transactionId(this.self, this.incarnation, sequence, group);
-  }
-
-  private mine(id: TransactionId): number | null {
+  /** null: the id is not of this incarnation. */
+  sequenceOf(id: TransactionId): number | null {
     const parts = parseTransactionId(id);
     return parts !== null && parts.coordinator === this.self && parts.incarnation === this.incarnation
       ? parts.sequence
       : null;
+  }
+
+  private idOf(sequence: number, group = ""): TransactionId {
+    return transactionId(this.self, this.incarnation, sequence, group);
   }
 
   /** The index of the first block that ends after the sequence number: only this one can contain it. */
@@ -160,6 +183,13 @@ export class Ids {
 
 function isUnusedIn({ first, used }: OpenBlock, sequence: number): boolean {
   return sequence >= first && used[sequence - first] === 0;
+}
+
+function spendIn(block: OpenBlock, sequence: number): void {
+  const offset = sequence - block.first;
+  if (block.spent[offset] !== 0) return;
+  block.spent[offset] = 1;
+  block.unspent -= 1;
 }
 
 /** The next index with this value, from `from` on; the length if there is none. */
