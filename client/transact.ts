@@ -62,7 +62,11 @@ export async function runOnce<T>(
     run.isOver = true;
     transaction.releaseResponses();
   }
-  const outcome = await transaction.commit({ value });
+  const outcome = await transaction.commit({ value }).catch(async (thrown: unknown) => {
+    // A signal that has aborted after the last statement stops the commit before it is sent.
+    await transaction.abort({ timeoutMs: ABORT_MS }).catch(() => null);
+    throw thrown;
+  });
   if (outcome.kind !== "committed") return outcome;
   return outcome.transaction === transaction.id ? { ...outcome, value } : returnedBefore(outcome);
 }

@@ -192,8 +192,12 @@ export class ClientTransaction {
     if (this.over !== null) return this.over;
     // Not the deadline or signal of the whole transaction: they may be the reason for this abort.
     const deadline = new Deadline(timeoutMs ?? this.context.defaultTimeoutMs, null, this.context.time);
-    const outcome = await this.ask(deadline, (transactions) => transactions.abort(deadline, this.id));
-    return this.ended(outcome);
+    try {
+      return this.ended(await this.ask(deadline, (transactions) => transactions.abort(deadline, this.id)));
+    } finally {
+      // Without an answer, the transaction's own timeout ends it.
+      this.context.coordinator.endpoint.open.delete(this.id);
+    }
   }
 
   /** A response whose body stalls must not keep the transaction's function beyond its deadline. */

@@ -55,6 +55,14 @@ const TRY_AGAIN_MS = 10_000;
 /** How many bytes a server may send on a stream before the client has read them. */
 const FLOW_CONTROL_BYTES = 1024 * 1024;
 
+/**
+ * How many calls a connection takes. HTTP/2 has 2^30 stream ids for a client, and after the last one grpc-js keeps the
+ * connection and fails every call. The other half is for calls that had chosen the connection before it was replaced.
+ */
+const MOST_CALLS = 2 ** 29;
+/** How long a connection stays open after that, in milliseconds: closing it fails the calls that have not started yet. */
+const LAST_CALLS_MS = 5_000;
+
 const IN_PROCESS = Symbol.for("nemcon.coordinators");
 /**
  * By address, the test clusters of this process, for all copies of this module. They are called without a socket, since
@@ -65,7 +73,7 @@ export const inProcess: Map<string, () => OpenConnection> = ((
 )[IN_PROCESS] ??= new Map());
 
 /** Connects over gRPC. @param security default: that of the environment */
-export function grpcDial(security: Security = environmentSecurity()): Dial {
+export function grpcDial(security: Security = environmentSecurity(), mostCalls = MOST_CALLS): Dial {
   return async (address, signal) => {
     const openDirect = inProcess.get(address);
     if (openDirect !== undefined) return openDirect();
@@ -81,7 +89,7 @@ export function grpcDial(security: Security = environmentSecurity()): Dial {
     signal.addEventListener("abort", giveUp);
     const ready = await isReady(client);
     signal.removeEventListener("abort", giveUp);
-    if (ready) return new GrpcConnection(client);
+    if (ready) return new GrpcConnection(client, mostCalls);
     client.close();
     const trouble = signal.aborted ? "" : await troubleWithTls(...hostAndPort(address), security.identity);
     if (trouble !== "")
@@ -102,13 +110,16 @@ class GrpcConnection implements OpenConnection {
   /** When `calls` was opened, in milliseconds. */
   private triedMs = 0;
   private isClosed = false;
+  /** Each call outside `calls` takes one of HTTP/2's stream ids. */
+  private callsLeft: number;
 
-  constructor(client: GrpcClient) {
+  constructor(client: GrpcClient, mostCalls: number) {
     this.client = client;
+    this.callsLeft = mostCalls;
   }
 
   get isReady(): boolean {
-    return this.client.getChannel().getConnectivityState(false) === connectivityState.READY;
+    return this.callsLeft > 0 && this.client.getChannel().getConnectivityState(false) === connectivityState.READY;
   }
 
   unary<Request, Answer>(
@@ -135,6 +146,7 @@ class GrpcConnection implements OpenConnection {
       if (mayStream && error === null) this.openCalls();
       done(error, answer);
     };
+    this.callsLeft -= 1;
     return this.client.makeUnaryRequest(
       path,
       requestSerialize,
@@ -148,18 +160,24 @@ class GrpcConnection implements OpenConnection {
 
   duplex<Request, Answer>(method: Method<Request, Answer>): ClientDuplexStream<Request, Answer> {
     const { path, requestSerialize, responseDeserialize } = method;
+    this.callsLeft -= 1;
     return this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
   }
 
   answers<Request, Answer>(method: Method<Request, Answer>, request: Request): ClientReadableStream<Answer> {
     const { path, requestSerialize, responseDeserialize } = method;
+    this.callsLeft -= 1;
     return this.client.makeServerStreamRequest(path, requestSerialize, responseDeserialize, request);
   }
 
   close(): void {
     this.isClosed = true;
-    this.calls?.finish();
-    this.client.close();
+    const close = (): void => {
+      this.calls?.finish();
+      this.client.close();
+    };
+    if (this.callsLeft > 0) close();
+    else setTimeout(close, LAST_CALLS_MS).unref();
   }
 
   private openCalls(): void {

@@ -10,33 +10,41 @@ export interface IdBlock extends IdForm {
   readonly count: number;
 }
 
+/** One id of a block. Its text depends on the protocol of the submit that takes it. */
+export interface SuppliedId {
+  readonly block: IdBlock;
+  readonly sequence: number;
+}
+
 export class IdSupply {
   private readonly blocks: { readonly block: IdBlock; next: number }[] = [];
-  /** Ids of refused requests, by protocol, to be used first: unused ids can't be closed while the stream is open. */
-  private readonly returned = new Map<string, string[]>();
+  /** Ids of refused requests, to be used first: the coordinator keeps them open, but only for a while. */
+  private readonly returned: SuppliedId[] = [];
 
   add(block: IdBlock): void {
     this.blocks.push({ block, next: block.first });
   }
 
   /** An unused id; null: there are none until the coordinator sends more. */
-  take(protocol: string): string | null {
-    const again = this.returned.get(protocol)?.pop();
+  take(): SuppliedId | null {
+    const again = this.returned.pop();
     if (again !== undefined) return again;
     const [first] = this.blocks;
     if (first === undefined) return null;
     const { block, next } = first;
     first.next += 1;
     if (first.next === block.first + block.count) this.blocks.shift();
-    return idInBlock(block, next, protocol);
+    return { block, sequence: next };
   }
 
   /** The coordinator refused the request, so the id is still unused. */
-  giveBack(id: string, protocol: string): void {
-    const ids = this.returned.get(protocol) ?? [];
-    ids.push(id);
-    this.returned.set(protocol, ids);
+  giveBack(id: SuppliedId): void {
+    this.returned.push(id);
   }
+}
+
+export function textOf({ block, sequence }: SuppliedId, protocol: string): string {
+  return idInBlock(block, sequence, protocol);
 }
 
 /** The name of the coordinator that an id belongs to; "" if the text is no id. */

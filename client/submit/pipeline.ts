@@ -12,6 +12,7 @@ import { SequenceMap } from "../../runtime/packing/index.ts";
 import type { Deadline } from "../deadline.ts";
 import { closedError, type Endpoint } from "../connection/endpoint.ts";
 import { pauseMs } from "../connection/pace.ts";
+import { textOf } from "./ids.ts";
 import { SubmitStream } from "./stream.ts";
 import { Submission, type SubmissionResult, type SubmissionEvents } from "./submission.ts";
 import type { Time } from "../time.ts";
@@ -104,8 +105,12 @@ export class Pipeline {
     while (stream.canWrite && this.sent.size < this.options.inFlight) {
       const submission = this.next();
       if (submission === null) break;
-      submission.id ??= stream.ids.take(submission.work.protocol);
-      if (submission.id === null) break;
+      if (submission.id === null) {
+        const supplied = stream.ids.take();
+        if (supplied === null) return this.replaceIfDry(stream);
+        submission.reusableId = supplied;
+        submission.id = textOf(supplied, submission.work.protocol);
+      }
       if (submission.begun) this.again.shift();
       else this.head += 1;
       this.sent.set(submission.tag, submission);
@@ -115,6 +120,17 @@ export class Pipeline {
       const request = { transaction, protocol, timeoutMs, ageMs, key, answerWhen, branches };
       stream.send({ tag, request, traceContext: submission.deadline.traceContext }, sizeBytes);
     }
+  }
+
+  /**
+   * Replaces a stream that has no id left and awaits no answer. A coordinator sends more ids before it answers the
+   * submit with the last one, but releases up to 0.22.1 stop once 512 ids of a stream have begun no transaction.
+   */
+  private replaceIfDry(stream: SubmitStream): void {
+    if (!stream.greeted || this.sent.size > 0) return;
+    this.stream = null;
+    stream.end();
+    this.openStream();
   }
 
   /** The next submission to send. It stays in its queue. */
@@ -189,8 +205,7 @@ export class Pipeline {
   /** A refusal proves that nothing was begun only if the submission was sent once, on a stream that is still open. */
   private onRefused(stream: SubmitStream, submission: Submission, error: NemconError): void {
     if (!submission.begun) {
-      const { id, work } = submission;
-      if (id !== null && work.transaction === null) stream.ids.giveBack(id, work.protocol);
+      if (submission.reusableId !== null) stream.ids.giveBack(submission.reusableId);
       submission.settle({ kind: "refused", error });
     } else if (error.retryable) this.askLater(submission, error.retryAfterMs);
     else submission.settle(submission.unknown(error.message));

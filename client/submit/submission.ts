@@ -4,6 +4,7 @@ import type { NemconError } from "../../runtime/errors/index.ts";
 import { WheelTimer } from "../../runtime/timers/index.ts";
 import type { KnownOutcome } from "../../service/index.ts";
 import type { Deadline } from "../deadline.ts";
+import type { SuppliedId } from "./ids.ts";
 import type { Work } from "./work.ts";
 
 /** The result of one try of a submit. */
@@ -42,6 +43,8 @@ export class Submission extends WheelTimer {
   /** The submission is not sent for the first time if less time is left, in milliseconds. */
   readonly leastMs: number;
   id: string | null;
+  /** Its id, if another submit may have it after a refusal; null: the id is the caller's, or an abort has named it. */
+  reusableId: SuppliedId | null = null;
   /** Whether the coordinator may have begun the transaction. From then on only its id can tell the outcome. */
   begun = false;
   /** How often the outcome was asked for again on an open stream. */
@@ -99,6 +102,8 @@ export class Submission extends WheelTimer {
   private cancel(reason: unknown): void {
     if (this.isSettled) return;
     if (this.id !== null) {
+      // The abort may arrive after a refusal, and would then end the next transaction with this id.
+      this.reusableId = null;
       this.events.cancelled(this.id);
       return;
     }
