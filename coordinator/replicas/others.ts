@@ -11,6 +11,7 @@ import { isInDirectory, type WatchedHead } from "../../runtime/shared-journal/in
 import { setTraceContext } from "../../runtime/trace-context/index.ts";
 import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
 import type { Caller, TransactionService } from "../../service/index.ts";
+import { RenewedStub } from "./renewed-stub.ts";
 
 const AGAIN_MS = 200;
 /** What a restore adds to a node's name. */
@@ -88,32 +89,26 @@ function takenOver(name: string, transaction: string): NemconError {
 
 class HolderConnection implements Connection {
   private readonly head: WatchedHead;
-  private readonly stub: InstanceType<typeof CoordinatorStub>;
+  private readonly stubs: RenewedStub<InstanceType<typeof CoordinatorStub>>;
   private readonly calls = new Set<Pick<ClientUnaryCall, "cancel">>();
 
   constructor(head: WatchedHead, security: Security) {
     this.head = head;
     const backoff = { "grpc.initial_reconnect_backoff_ms": AGAIN_MS, "grpc.max_reconnect_backoff_ms": 5 * AGAIN_MS };
-    this.stub = new CoordinatorStub(`${head.node}@${head.address}`, security, backoff);
+    this.stubs = new RenewedStub(() => new CoordinatorStub(`${head.node}@${head.address}`, security, backoff));
   }
 
   call<Request, Answer>(method: Method<Request, Answer>, request: Request, caller: Caller): Promise<Answer> {
     const { path, requestSerialize: write, responseDeserialize: read } = method;
     const options = { deadline: Date.now() + caller.leftMs };
     return new Promise((resolve, reject) => {
-      const call = this.stub.makeUnaryRequest(
-        path,
-        write,
-        read,
-        request,
-        this.metadataOf(caller),
-        options,
-        (error, answer) => {
+      const call = this.stubs
+        .forCall()
+        .makeUnaryRequest(path, write, read, request, this.metadataOf(caller), options, (error, answer) => {
           this.calls.delete(call);
           if (error === null) resolve(answer as Answer);
           else reject(this.errorOf(error));
-        },
-      );
+        });
       this.calls.add(call);
     });
   }
@@ -124,7 +119,7 @@ class HolderConnection implements Connection {
     caller: Caller,
   ): AsyncGenerator<Answer> {
     const { path, requestSerialize: write, responseDeserialize: read } = method;
-    const stream = this.stub.makeServerStreamRequest(path, write, read, request, this.metadataOf(caller));
+    const stream = this.stubs.forCall().makeServerStreamRequest(path, write, read, request, this.metadataOf(caller));
     const cancel = (): void => stream.cancel();
     // The iterator reports errors while it is read.
     this.calls.add(stream.on("error", () => undefined));
@@ -142,7 +137,7 @@ class HolderConnection implements Connection {
 
   close(): void {
     for (const call of this.calls) call.cancel();
-    this.stub.close();
+    this.stubs.close();
   }
 
   private metadataOf({ identity = null, askedBy = null, traceContext }: Caller): Metadata {
