@@ -16,6 +16,7 @@ const kinds = await kindsIn(root);
 
 test.each([
   ["kills", "test/system/kill-at-write/3pc.test.ts"],
+  ["long-lived", "test/system/load/long-lived.test.ts"],
   ["load", "test/system/load/million.test.ts"],
   ["processes", "test/system/recovery/by-hand.test.ts"],
   ["models", "test/lab/explore/paxos-commit.test.ts"],
@@ -82,8 +83,9 @@ test.each([0.1, 5, 60])("every long simulation runs in each soak of 30 minutes, 
     /\b(inSoak|byTier|brokenOverDatabases)\b/.test(readFileSync(join(root, file), "utf8")),
   );
   expect(files).toContain("test/lab/simulate/tickets.test.ts");
-  const simulations = [...files, ...workloads.map((workload) => `--workload ${workload} `)];
-  const minutesOf = (kind: string): number => (["schedules", "simulations"].includes(kind) ? 2 : minutes);
+  const simulations = [...files, "long-lived.test.ts", ...workloads.map((workload) => `--workload ${workload} `)];
+  const minutesOfDue: Readonly<Record<string, number>> = { schedules: 2, simulations: 2, "long-lived": 8 };
+  const minutesOf = (kind: string): number => minutesOfDue[kind] ?? minutes;
   for (let seed = 1; seed <= 200; seed += 1) {
     const ended = endedInHalfAnHour(seed, minutesOf).join("\n");
     expect(

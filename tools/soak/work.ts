@@ -23,6 +23,7 @@ export interface Kind {
 
 /** The kind of a test file is the first one whose pattern it matches. */
 const patterns = {
+  "long-lived": /system\/load\/long-lived\./,
   kills: /kill-at-|system\/\w+\/(databases|old-copies|pipeline)\./,
   load: /system\/\w+\/(bench|bench-\w+|flood|million|overload|sidecar|streams)\.|participant\/retention/,
   processes: /^test\/(system|released|cli|integration)\//,
@@ -74,7 +75,7 @@ export async function kindsIn(root: string): Promise<Kind[]> {
     ...Object.keys(patterns).map((name) => ({
       name,
       jobs: files.filter((file) => kindOf(file) === name).map((file) => (seed: number) => testFile(file, seed)),
-      isDue: name === "schedules",
+      isDue: name === "schedules" || name === "long-lived",
     })),
     {
       name: "releases",
