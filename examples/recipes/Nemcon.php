@@ -6,8 +6,12 @@
 namespace App\Providers;
 
 use Closure;
-use GuzzleHttp\Middleware;
 use Illuminate\Bus\UniqueLock;
+use Illuminate\Cache\DatabaseLock;
+use Illuminate\Cache\DatabaseStore;
+use Illuminate\Cache\RateLimiter;
+use Illuminate\Contracts\Cache\Lock;
+use Illuminate\Contracts\Cache\Repository;
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Contracts\Http\Kernel;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
@@ -15,6 +19,7 @@ use Illuminate\Database\Connection;
 use Illuminate\Database\DatabaseTransactionsManager;
 use Illuminate\Database\DetectsLostConnections;
 use Illuminate\Database\Events\ConnectionEstablished;
+use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Http\Client\Factory;
 use Illuminate\Http\Exceptions\HttpResponseException;
 use Illuminate\Http\Request;
@@ -22,12 +27,20 @@ use Illuminate\Mail\Events\MessageSending;
 use Illuminate\Mail\Events\MessageSent;
 use Illuminate\Mail\SentMessage;
 use Illuminate\Queue\NullQueue;
+use Illuminate\Routing\Route;
+use Illuminate\Session\CacheBasedSessionHandler;
+use Illuminate\Session\DatabaseSessionHandler;
+use Illuminate\Session\ExistenceAwareInterface;
+use Illuminate\Session\Middleware\StartSession;
+use Illuminate\Session\Store;
 use Illuminate\Support\ServiceProvider;
 use PDO;
 use PDOException;
 use PDOStatement;
 use Psr\Http\Message\RequestInterface;
+use Psr\Http\Message\ResponseInterface;
 use RuntimeException;
+use SessionHandlerInterface;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpFoundation\StreamedResponse;
 use Throwable;
@@ -81,9 +94,11 @@ final class Nemcon extends ServiceProvider
         $this->app->singleton(Factory::class, fn ($app) => new class ($app['events']) extends Factory {
             protected function newPendingRequest()
             {
-                return parent::newPendingRequest()->withMiddleware(Middleware::mapRequest(Nemcon::addContext(...)));
+                return parent::newPendingRequest()->withMiddleware(Nemcon::watchCalls(...));
             }
         });
+        $this->app->extend(RateLimiter::class, NemconRateLimiter::replace(...));
+        $this->app->resolving(StartSession::class, NemconSessionHandler::install(...));
     }
 
     public function boot(): void
@@ -102,11 +117,26 @@ final class Nemcon extends ServiceProvider
         $this->app->booted(fn () => $this->app['events']->listen(MessageSending::class, NemconMail::hold(...)));
     }
 
+    /** A middleware for Guzzle. A call that has failed for nemcon fails the request, whatever the handler does. */
+    public static function watchCalls(callable $send): Closure
+    {
+        return function (RequestInterface $call, array $options) use ($send) {
+            $part = self::$part;
+            return $send(self::addContext($call), $options)->then(function (ResponseInterface $response) use ($part) {
+                if ($response->hasHeader('Nemcon-Failure')) {
+                    $part?->noteFailedCall($response->getHeaderLine('Nemcon-Failure'));
+                }
+                return $response;
+            });
+        };
+    }
+
     public static function addContext(RequestInterface $call): RequestInterface
     {
         // The sidecar takes calls to other services on loopback.
         $isToService = in_array($call->getUri()->getHost(), ['127.0.0.1', 'localhost', '[::1]']);
-        if ($isToService && self::$context !== 'none' && !in_array($call->getMethod(), ['GET', 'HEAD'])) {
+        $joins = !in_array(self::$context, ['none', 'unproxied']);
+        if ($isToService && $joins && !in_array($call->getMethod(), ['GET', 'HEAD'])) {
             self::$part?->noteCall();
         }
         return $call->withHeader('Nemcon-Context', self::$context);
@@ -133,36 +163,78 @@ final class NemconMiddleware
         if (!preg_match('/^[\w.-]+~[\w-]{22}$/D', $ticket)) {
             return $this->failed(400, 'TICKET_REFUSED This is no ticket.');
         }
-        $part = Nemcon::$part = new NemconPart(app('db')->connection(), $ticket);
+        // The request has not passed its proxy. With the context `none`, its calls would commit alone.
+        if (Nemcon::$context === 'none') {
+            Nemcon::$context = 'unproxied';
+        }
+        $part = Nemcon::$part = new NemconPart(app('db')->connection(), $ticket, Nemcon::$context);
         NemconQueue::install();
         try {
             $response = $part->run(fn () => NemconExceptions::watch($part, fn () => $next($request)));
         } catch (NemconFailure $failure) {
             $response = $this->failed(500, $failure->getMessage());
         } finally {
-            // Earlier callbacks of this kind may add jobs and mail.
-            app()->terminating(function () {
-                $this->terminate();
-                [Nemcon::$part, Nemcon::$context] = [null, 'none'];
-            });
+            $this->arrangeTermination($request);
         }
-        // The decision waits for the response, so the response must be complete while this process waits for that.
-        if (is_string($response->getContent()) && !$response->isEmpty() && !$request->isMethod('HEAD')) {
-            $response->headers->set('Content-Length', (string) strlen($response->getContent()));
-        }
+        // The application's own listeners come first, since they may change the body.
+        app('events')->listen(RequestHandled::class, $this->setLength(...));
         $response->headers->set('Connection', 'close');
         return $response;
     }
 
     public function terminate(): void
     {
+        Nemcon::$part?->runAnswerListeners();
         Nemcon::$part?->runDeferred();
+    }
+
+    private function arrangeTermination(Request $request): void
+    {
+        // Any terminable middleware or callback may have work, so a stop of the sidecar waits for every request.
+        $pending = NemconPendingWork::open();
+        NemconAnswered::prependTo($request->route());
+        // Earlier callbacks of this kind may add jobs and mail.
+        app()->terminating(function () use ($pending) {
+            $this->terminate();
+            [Nemcon::$part, Nemcon::$context] = [null, 'none'];
+            $pending?->close();
+        });
+    }
+
+    /** The decision waits for the response, so the response must be complete while this process waits for that. */
+    private function setLength(RequestHandled $event): void
+    {
+        [$request, $response] = [$event->request, $event->response];
+        if (is_string($response->getContent()) && !$response->isEmpty() && !$request->isMethod('HEAD')) {
+            $response->headers->set('Content-Length', (string) strlen($response->getContent()));
+        }
     }
 
     private function failed(int $status, string $why): Response
     {
         logger()->error("nemcon: A request with a ticket is rolled back: $why");
         return new Response('', $status, ['Nemcon-Failure' => substr(preg_replace('/[^ -~]/', '?', $why), 0, 300)]);
+    }
+}
+
+/** Saves the session before a route's terminable middleware runs, since the client's answer waits for the session. */
+final class NemconAnswered
+{
+    public static function prependTo(mixed $route): void
+    {
+        if ($route instanceof Route && !in_array(self::class, $route->computedMiddleware ?? [self::class], true)) {
+            array_unshift($route->computedMiddleware, self::class);
+        }
+    }
+
+    public function handle(Request $request, Closure $next): mixed
+    {
+        return $next($request);
+    }
+
+    public function terminate(): void
+    {
+        Nemcon::$part?->runAnswerListeners();
     }
 }
 
@@ -296,6 +368,56 @@ final class NemconSidecar
     }
 }
 
+/** An open connection that tells the sidecar of work that follows the response. */
+final class NemconPendingWork
+{
+    private const OPEN_TIMEOUT_S = 5;
+
+    /** @param resource $socket */
+    private function __construct(private $socket)
+    {
+    }
+
+    /**
+     * @param ?string $context makes the proxy hold the client's answer and any rerun until the connection is closed
+     * @return ?self null if the sidecar does not offer this
+     */
+    public static function open(?string $context = null): ?self
+    {
+        $url = parse_url(env('NEMCON_URL') ?: '');
+        if (!isset($url['host'])) {
+            return null;
+        }
+        $address = $url['host'] . ':' . ($url['port'] ?? 80);
+        $socket = @stream_socket_client("tcp://$address", timeout: self::OPEN_TIMEOUT_S);
+        if (!$socket) {
+            return null;
+        }
+        $body = $context === null ? '{}' : json_encode(['context' => $context], JSON_INVALID_UTF8_SUBSTITUTE);
+        $headers = "Host: $address\r\nContent-Type: application/json\r\nContent-Length: " . strlen($body);
+        stream_set_timeout($socket, self::OPEN_TIMEOUT_S);
+        @fwrite($socket, "POST /v1/pending-work HTTP/1.1\r\n$headers\r\n\r\n$body");
+        $head = @stream_get_line($socket, 65_536, "\r\n\r\n");
+        return preg_match('/^\S+ 200\b/', (string) $head) ? new self($socket) : null;
+    }
+
+    /** @return string `committed` or `aborted` if the client gets this response, and otherwise `discarded` */
+    public function awaitAnswer(): string
+    {
+        do {
+            $line = @fgets($this->socket);
+        } while ($line === false && !feof($this->socket));
+        return trim($line ?: 'discarded');
+    }
+
+    public function close(): void
+    {
+        if (is_resource($this->socket)) {
+            fclose($this->socket);
+        }
+    }
+}
+
 /** A statement in lower case, without its comments, the content of its strings, and the quotes of its names. */
 final class NemconSql
 {
@@ -341,6 +463,13 @@ final class NemconSql
         return str_starts_with($this->code, 'set transaction isolation ');
     }
 
+    /** Whether the statement may give SQLite's PRAGMA foreign_keys another value than this one. */
+    public function changesForeignKeys(Closure $areOn): bool
+    {
+        preg_match_all('/\bpragma (?:\w+\.)?foreign_keys ?[=(] ?(\w*)/', $this->code, $found);
+        return $found[1] && array_diff($found[1], $areOn() ? ['on', 'true', 'yes', '1'] : ['off', 'false', 'no', '0']);
+    }
+
     public function reads(): bool
     {
         return preg_match('/\b(select\b.*\bfrom|table)\b(?! ?pg_)/', $this->code);
@@ -371,8 +500,13 @@ final class NemconPart
     private array $marks = [];
     private bool $isRollbackOnly = false;
     private bool $hasRenderedException = false;
+    /** Whether the response is a 5xx, which includes the recipe's own. */
+    private bool $hasFailed = true;
+    /** The connection on which the proxy says what the client gets. It is false if the proxy does not say that. */
+    private NemconPendingWork|false|null $answer = null;
+    private array $answerListeners = [];
 
-    public function __construct(private Connection $db, private string $ticket)
+    public function __construct(private Connection $db, private string $ticket, private string $context)
     {
     }
 
@@ -397,13 +531,14 @@ final class NemconPart
             }
             if ($this->isRollbackOnly) {
                 $response->headers->set('Nemcon-Rollback', 'always');
-                return $response;
+            } else {
+                $this->ownStep($this->session->prepare(...));
+                $this->state = 'prepared';
+                if ($this->hasRenderedException && $response->getStatusCode() < 400) {
+                    $response->headers->set('Nemcon-Rollback', 'after-call');
+                }
             }
-            $this->ownStep($this->session->prepare(...));
-            $this->state = 'prepared';
-            if ($this->hasRenderedException && $response->getStatusCode() < 400) {
-                $response->headers->set('Nemcon-Rollback', 'after-call');
-            }
+            $this->hasFailed = false;
             return $response;
         } finally {
             if ($this->state === 'open') {
@@ -417,6 +552,45 @@ final class NemconPart
     {
         $this->ownStep(NemconSidecar::url(...));
         $this->effects[] = (object) ['work' => $work, 'afterCommit' => $afterCommit, 'isUndone' => false];
+    }
+
+    /**
+     * Calls the listener after the decision, and before the proxy answers the client or runs the request again.
+     *
+     * @param Closure $listener gets `committed`, `aborted` or `discarded`, and whether the response is a 5xx
+     * @return bool false if it will not be called, as for a request that is not the first of its chain
+     */
+    public function onAnswer(Closure $listener): bool
+    {
+        if ($this->state !== 'open' || $this->context === 'unproxied') {
+            return false;
+        }
+        $this->answer ??= NemconPendingWork::open($this->context) ?? false;
+        if ($this->answer) {
+            $this->answerListeners[] = $listener;
+        }
+        return (bool) $this->answer;
+    }
+
+    public function runAnswerListeners(): void
+    {
+        if ($this->answerListeners === []) {
+            return;
+        }
+        $answer = $this->answer->awaitAnswer();
+        foreach (array_splice($this->answerListeners, 0) as $listener) {
+            rescue(fn () => Nemcon::outside(fn () => $listener($answer, $this->hasFailed)));
+        }
+        $this->answer->close();
+    }
+
+    /** Whether the writes of a connection, or of a cache, are in the request's transaction. */
+    public function includes(object $store): bool
+    {
+        if ($store instanceof Repository && $store->getStore() instanceof DatabaseStore) {
+            $store = $store->getStore()->getConnection();
+        }
+        return $this->state === 'open' && $store === $this->db;
     }
 
     public function setRollbackOnly(): void
@@ -435,6 +609,13 @@ final class NemconPart
     public function noteCall(): void
     {
         $this->effects[] = (object) ['work' => null, 'isUndone' => false];
+    }
+
+    public function noteFailedCall(string $failure): void
+    {
+        if ($this->state === 'open') {
+            $this->failure ??= new NemconFailure($failure);
+        }
     }
 
     public function noteSavepoint(string $verb, string $name): void
@@ -471,11 +652,11 @@ final class NemconPart
             if ((new NemconSql($sql))->writes() || $this->state === 'prepared') {
                 $this->decision() === 'committed' || throw new NemconFailure("The request's transaction has aborted.");
             }
-        } elseif ($db->getRawPdo() instanceof NemconPdo) {
+        } elseif ($db->getRawPdo() instanceof NemconPdo || $this->isIndependent($db)) {
             return;
         } elseif ($db->getDatabaseName() === $this->db->getDatabaseName()) {
             $this->refuse("A second connection, as after DB::reconnect, is not in the request's transaction.");
-        } elseif ((new NemconSql($sql))->writes() && !in_array($db->getName(), Nemcon::INDEPENDENT_CONNECTIONS)) {
+        } elseif ((new NemconSql($sql))->writes()) {
             $this->refuse("A write to the database {$db->getName()} would commit alone. Put it into DB::afterCommit.");
         }
     }
@@ -504,6 +685,14 @@ final class NemconPart
         } catch (Throwable $error) {
             $this->fail($error);
         }
+    }
+
+    private function isIndependent(Connection $db): bool
+    {
+        // A second connection to the request's SQLite file would wait for the request's own lock.
+        $isSameFile = $db->getDriverName() === 'sqlite' && $db->getDatabaseName() === $this->db->getDatabaseName();
+        $isNamed = in_array($db->getName(), Nemcon::INDEPENDENT_CONNECTIONS);
+        return $isNamed && !$isSameFile && $db->getName() !== $this->db->getName();
     }
 
     /** Laravel sees no transaction, so that its own ones, its retries and one rollBack too many keep their meaning. */
@@ -671,6 +860,9 @@ final class NemconSqliteSession extends NemconSession
 
     protected function execute(NemconSql $sql, Closure $send, ?PDOStatement $statement): mixed
     {
+        if ($sql->changesForeignKeys(fn () => $this->query('PRAGMA foreign_keys'))) {
+            $this->part->refuse("SQLite ignores PRAGMA foreign_keys within a ticket's transaction.");
+        }
         try {
             return $send();
         } catch (PDOException $error) {
@@ -836,6 +1028,211 @@ final class NemconStatement extends PDOStatement
     public function execute(?array $params = null): bool
     {
         return $this->session->statement($this->queryString, fn () => parent::execute($params), $this);
+    }
+}
+
+/** Stands in for the store of sessions, and saves a request's session once, for the response that the client gets. */
+final class NemconSessionHandler implements SessionHandlerInterface, ExistenceAwareInterface
+{
+    /** Whether the store writes within the request's transaction. */
+    private bool $isJoined;
+    /** Whether the changes wait for the proxy's answer. It is null before the first change. */
+    private ?bool $awaitsAnswer = null;
+    /** The data of each changed session by its id, or null for a destroyed one. */
+    private array $changes = [];
+    /** @var Lock[] */
+    private array $locks = [];
+
+    private function __construct(private NemconPart $part, private object $handler)
+    {
+        $this->isJoined = $part->includes(match (true) {
+            $handler instanceof DatabaseSessionHandler => (fn () => $this->connection)->call($handler),
+            $handler instanceof CacheBasedSessionHandler => $handler->getCache(),
+            default => $handler,
+        });
+    }
+
+    /** Runs just before Laravel starts the session, since earlier middleware may choose its store. */
+    public static function install(StartSession $middleware): void
+    {
+        $session = Nemcon::$part && config('session.driver') ? app('session')->driver() : null;
+        // Only a store in cookies needs the request, and it travels with its response.
+        if (!$session instanceof Store || $session->handlerNeedsRequest() || $session->getHandler() instanceof self) {
+            return;
+        }
+        $own = new self(Nemcon::$part, $session->getHandler());
+        self::setHandler($session, $own);
+        (function () use ($own) {
+            $caches = $this->cacheFactoryResolver;
+            $this->cacheFactoryResolver = fn () => new NemconSessionLock($own, $caches());
+        })->call($middleware);
+        app('events')->listen(fn (RequestHandled $event) => $own->keepCookies($event->response, $session->getName()));
+        app()->terminating(fn () => self::setHandler($session, $own->handler));
+    }
+
+    public function read(string $id): string|false
+    {
+        return (array_key_exists($id, $this->changes) ? $this->changes[$id] : $this->handler->read($id)) ?? '';
+    }
+
+    public function write(string $id, string $data): bool
+    {
+        return $this->hold($id, $data) || $this->handler->write($id, $data);
+    }
+
+    public function destroy(string $id): bool
+    {
+        return $this->hold($id, null) || $this->handler->destroy($id);
+    }
+
+    public function open(string $path, string $name): bool
+    {
+        return (bool) $this->handler->open($path, $name);
+    }
+
+    public function close(): bool
+    {
+        return (bool) $this->handler->close();
+    }
+
+    public function gc(int $lifetime): int|false
+    {
+        return (int) $this->handler->gc($lifetime);
+    }
+
+    public function setExists($value)
+    {
+        if ($this->handler instanceof ExistenceAwareInterface) {
+            $this->handler->setExists($value);
+        }
+        return $this;
+    }
+
+    public function __call(string $method, array $arguments): mixed
+    {
+        return $this->handler->$method(...$arguments);
+    }
+
+    /** The session's next request must not read it before it is saved. */
+    public function releaseWhenSaved(Lock $lock): void
+    {
+        // A lock in the request's transaction lasts until the decision, which is enough for a store in there.
+        if ($this->awaitsAnswer && !($this->isJoined && $lock instanceof DatabaseLock)) {
+            $this->locks[] = $lock;
+        } else {
+            $lock->release();
+        }
+    }
+
+    private static function setHandler(Store $session, object $handler): void
+    {
+        (fn () => $this->handler = $handler)->call($session);
+    }
+
+    /** A 5xx leaves the session as it was, so its cookies must not name a new id or a new CSRF token. */
+    private function keepCookies(Response $response, string $name): void
+    {
+        if (!$this->awaitsAnswer || !$response->isServerError()) {
+            return;
+        }
+        foreach ($response->headers->getCookies() as $cookie) {
+            if (in_array($cookie->getName(), [$name, 'XSRF-TOKEN'], true)) {
+                $response->headers->removeCookie($cookie->getName(), $cookie->getPath(), $cookie->getDomain());
+            }
+        }
+    }
+
+    /** @return bool whether the store must not get this change yet */
+    private function hold(string $id, ?string $data): bool
+    {
+        $this->awaitsAnswer ??= $this->part->onAnswer($this->save(...));
+        if ($this->awaitsAnswer) {
+            $this->changes[$id] = $data;
+        }
+        return $this->awaitsAnswer && !$this->isJoined;
+    }
+
+    private function save(string $answer, bool $hasFailed): void
+    {
+        [$changes, $this->changes, $this->awaitsAnswer] = [$this->changes, [], false];
+        $isDue = $answer === 'aborted' || ($answer === 'committed' && !$this->isJoined);
+        try {
+            foreach ($isDue && !$hasFailed ? $changes : [] as $id => $data) {
+                // The abort may have undone the row that the store remembers.
+                $this->setExists(false);
+                $data === null ? $this->handler->destroy($id) : $this->handler->write($id, $data);
+            }
+        } finally {
+            array_map(fn (Lock $lock) => $lock->release(), $this->locks);
+        }
+    }
+}
+
+/** Stands in for the caches, for one cache, and then for its lock, on the way to the lock of a route that blocks. */
+final class NemconSessionLock
+{
+    public function __construct(private NemconSessionHandler $handler, private object $target)
+    {
+    }
+
+    public function release(): void
+    {
+        $this->handler->releaseWhenSaved($this->target);
+    }
+
+    public function __call(string $method, array $arguments): mixed
+    {
+        $result = $this->target->$method(...$arguments);
+        return is_object($result) ? new self($this->handler, $result) : $result;
+    }
+}
+
+/** Counts a request again if the abort of its transaction has undone its counts, unless the request runs again. */
+final class NemconRateLimiter extends RateLimiter
+{
+    /** Laravel's methods call each other, and only the outer call is repeated. */
+    private bool $isCounting = false;
+
+    public static function replace(RateLimiter $limiter): RateLimiter
+    {
+        if ($limiter::class !== RateLimiter::class) {
+            return $limiter;
+        }
+        $own = new self($limiter->cache);
+        $own->limiters = $limiter->limiters;
+        return $own;
+    }
+
+    public function hit($key, $decaySeconds = 60)
+    {
+        return $this->keepAfterAbort(fn () => parent::hit($key, $decaySeconds));
+    }
+
+    public function increment($key, $decaySeconds = 60, $amount = 1)
+    {
+        return $this->keepAfterAbort(fn () => parent::increment($key, $decaySeconds, $amount));
+    }
+
+    public function clear($key)
+    {
+        return $this->keepAfterAbort(fn () => parent::clear($key));
+    }
+
+    private function keepAfterAbort(Closure $count): mixed
+    {
+        if ($this->isCounting || !Nemcon::$part?->includes($this->cache)) {
+            return $count();
+        }
+        // Only the first request of a chain learns of a rerun. Any other counts each of its runs.
+        if (!Nemcon::$part->onAnswer(fn (string $answer) => $answer === 'aborted' && $count()) && env('NEMCON_URL')) {
+            Nemcon::onAbort($count);
+        }
+        $this->isCounting = true;
+        try {
+            return $count();
+        } finally {
+            $this->isCounting = false;
+        }
     }
 }
 

@@ -3,9 +3,13 @@
 # Lets the requests of a Rails application on SQLite or PostgreSQL join nemcon's transactions.
 # Save this file as lib/nemcon.rb, and add `require_relative "../lib/nemcon"` to config/application.rb.
 
+require "io/wait"
 require "json"
 require "net/http"
+require "socket"
 require "concurrent"
+require "rack"
+require "rack/session/abstract/id"
 require "rails/railtie"
 
 # What an application may call. Without a ticket each block runs at once, except that of `on_abort`.
@@ -54,6 +58,9 @@ module Nemcon
     def log(text) = Rails.logger.error("nemcon: #{text}")
   end
 
+  # The context of a request that has a ticket, and has not passed its proxy. With "none" its calls would commit alone.
+  UNPROXIED = "unproxied"
+
   Request = Struct.new(:context, :part, :has_ended)
 
   # The message is a value for the header Nemcon-Failure: a reason, and a detail without row data.
@@ -78,9 +85,16 @@ module Nemcon
       sql_state(error)&.start_with?("08", "57P0") || kinds.any? { [error, error.cause].any?(_1) }
     end
 
-    def self.sql_state(error)
-      [error, error.cause].grep(PG::Error).first&.result&.error_field(PG::PG_DIAG_SQLSTATE) if defined?(PG::Error)
+    # The name of the server's function does not depend on its language, as the message does.
+    def self.stale_statement?(error)
+      return false unless sql_state(error) == "0A000"
+
+      result_of(error).error_field(PG::PG_DIAG_SOURCE_FUNCTION) == "RevalidateCachedQuery"
     end
+
+    def self.sql_state(error) = result_of(error)&.error_field(PG::PG_DIAG_SQLSTATE)
+
+    def self.result_of(error) = ([error, error.cause].grep(PG::Error).first&.result if defined?(PG::Error))
   end
 
   # The HTTP API at $NEMCON_URL.
@@ -115,6 +129,36 @@ module Nemcon
     end
   end
 
+  # An open connection that tells the sidecar of work that follows the response.
+  class PendingWork
+    OPEN_TIMEOUT_S = 5
+
+    # With a context, the proxy holds the client's answer and any rerun until the connection is closed.
+    # Returns nil if the sidecar does not offer this.
+    def self.open(context = nil)
+      url = Sidecar.url
+      socket = Socket.tcp(url.hostname, url.port, connect_timeout: OPEN_TIMEOUT_S)
+      body = JSON.generate({ context: context }.compact)
+      headers = "Host: #{url.host}:#{url.port}\r\nContent-Type: application/json\r\nContent-Length: #{body.bytesize}"
+      socket.write("POST /v1/pending-work HTTP/1.1\r\n#{headers}\r\n\r\n#{body}")
+      head = socket.gets("\r\n\r\n") if socket.wait_readable(OPEN_TIMEOUT_S)
+      head&.match?(/\A\S+ 200\b/) ? new(socket) : socket.close
+    rescue Failure, SystemCallError, SocketError, IOError
+      socket&.close
+    end
+
+    def initialize(socket) = @socket = socket
+
+    # Returns "committed" or "aborted" if the client gets this response, and otherwise "discarded".
+    def await_answer
+      @socket.gets&.chomp || "discarded"
+    rescue SystemCallError
+      "discarded"
+    end
+
+    def close = @socket.close
+  end
+
   # A statement in lower case, without its comments, the content of its strings, and the quotes of its names.
   class Sql
     DATA = %r{(--[^\n]*|/\*.*?\*/)|"([^"]*)"|\be'(?:[^'\\]++|\\.|'')*+'|'[^']*'|(\$\w*\$).*?\3}mi
@@ -136,6 +180,9 @@ module Nemcon
     def reads? = @code.match?(/\b(select\b.*\bfrom|table)\b(?! ?pg_)/)
     def overwrites? = @code.scan(UPDATE).any? { |(assignments)| !RELATIVE.match?(assignments) }
 
+    # The values that the statement gives SQLite's PRAGMA foreign_keys.
+    def foreign_keys_values = @code.scan(/\bpragma (?:\w+\.)?foreign_keys ?[=(] ?(\w*)/).flatten
+
     def writes?
       !@code.match?(/\A[( ]*(select|with|show|set|pragma|begin|commit|rollback|savepoint|release)\b/) ||
         @code.match?(/\b(into|update|delete)\b/)
@@ -155,6 +202,7 @@ module Nemcon
     def initialize(env)
       @env = env
       @works = []
+      @answer_listeners = []
       @uploads = []
     end
 
@@ -164,33 +212,57 @@ module Nemcon
       @works << Work.new(local_state, with_request_state(block))
     end
 
+    # Calls the block after the decision, and before the proxy answers the client or runs the request again. Returns
+    # false if it will not be called, as for a request that is not the first of its chain.
+    def on_answer(context, &block)
+      @answer ||= PendingWork.open(context)
+      @answer_listeners << block if @answer
+      !@answer.nil?
+    end
+
     # The end of the request's transaction would mark all local ones as rolled back.
     def note_rollbacks = @works.each { _1.is_undone = _1.local_state&.rolledback? }
 
     # The transaction is nil if the request has failed, which aborts it.
     def start(transaction)
-      return if @works.empty?
+      return if @works.empty? && !@answer
 
-      thread = Nemcon.outside { Thread.new { run(transaction) } }
+      pending = PendingWork.open if @works.any?
+      thread = Nemcon.outside { Thread.new { run(transaction, pending) } }
       thread.name = "nemcon"
       THREADS.add(thread) if thread.alive?
     end
 
     private
 
-    def run(transaction)
+    def run(transaction, pending)
+      run_answer_listeners if @answer
+      run_works(transaction) if @works.any?
+    ensure
+      @uploads.each(&:close!)
+      pending&.close
+    end
+
+    def run_answer_listeners
+      answer = @answer.await_answer
+      @answer_listeners.each { |listener| perform { listener.call(answer) } }
+    ensure
+      @answer.close
+    end
+
+    def run_works(transaction)
       state = transaction ? Sidecar.await_decision(transaction) : "aborted"
       if %w[heuristic forgotten].include?(state)
         return Nemcon.log("#{transaction} is #{state}, so the work that follows its decision does not run.")
       end
 
-      @works.each do |work|
-        Nemcon.outside { Rails.application.executor.wrap { work.block.call(state == "committed" && !work.is_undone) } }
-      rescue StandardError => e
-        Nemcon.log("Work after a decision has failed: #{e.full_message(highlight: false)}")
-      end
-    ensure
-      @uploads.each(&:close!)
+      @works.each { |work| perform { work.block.call(state == "committed" && !work.is_undone) } }
+    end
+
+    def perform(&block)
+      Nemcon.outside { Rails.application.executor.wrap(&block) }
+    rescue StandardError => e
+      Nemcon.log("Work after a decision has failed: #{e.full_message(highlight: false)}")
     end
 
     def with_request_state(block)
@@ -209,7 +281,9 @@ module Nemcon
   # A request's work in the transaction, on the connection of its thread. The first failure ends all of it.
   class Part
     # For so long after the response, the request's threads follow its decision. A thread may outlive any request.
-    AFTERMATH_S = 60
+    LATE_WORK_WINDOW_S = 60
+
+    attr_reader :statement_count
 
     def self.for(env)
       pool = ActiveRecord::Base.connection_pool
@@ -230,6 +304,7 @@ module Nemcon
       @ticket = env["HTTP_NEMCON_TICKET"]
       @deferred = Deferred.new(env)
       @calls = []
+      @statement_count = 0
     end
 
     # Returns the handler's response, unless the transaction has to abort for a cause that the handler may not know.
@@ -255,12 +330,12 @@ module Nemcon
       @deferred.start(transaction)
     end
 
-    def expired? = @ended_at && Time.now - @ended_at > AFTERMATH_S
+    def expired? = @ended_at && Time.now - @ended_at > LATE_WORK_WINDOW_S
 
     def defer(&block)
       return Nemcon.outside { block.call(committed?) } if @ended_at
 
-      own_step { Sidecar.url }
+      failing_part_on_error { Sidecar.url }
       @deferred.add(local_state, &block)
     end
 
@@ -275,6 +350,22 @@ module Nemcon
 
     def note_call = @calls << local_state
 
+    def note_call_response(response)
+      failure = response["Nemcon-Failure"]
+      @failure = Failure.new(failure) if failure && !@failure && !@ended_at
+    end
+
+    # Takes the status that the application finally answers with.
+    def note_status(status) = @status = status
+
+    # The block gets the proxy's answer. It is not called after a 5xx.
+    def on_answer(&block)
+      context = Nemcon.context
+      return false if @ended_at || context == UNPROXIED
+
+      @deferred.on_answer(context) { |answer| block.call(answer) if @status && @status < 500 }
+    end
+
     # The value for the header Nemcon-Rollback, if the response's status hides a failure.
     def rollback_header(status)
       return if status >= 500
@@ -286,7 +377,7 @@ module Nemcon
     def refuse(why) = fail_with(Failure.new("INVALID_REQUEST #{why}"))
 
     def statement(text, &send)
-      @is_watched = true
+      @statement_count += 1
       sql = Sql.new(text)
       return send.call if sql.savepoint? && open?
       raise @failure if @failure
@@ -302,9 +393,11 @@ module Nemcon
 
       # A connection has no pool while it is being opened.
       config = other.pool.try(:db_config) or return
+      return if independent?(config)
+
       if config.database == @db.pool.db_config.database
         refuse("A second connection, as of another thread, is not in the request's transaction.")
-      elsif Sql.new(text).writes? && !INDEPENDENT_DATABASES.include?(config.name)
+      elsif Sql.new(text).writes?
         refuse("A write to the database #{config.name} would commit alone. Put it into Nemcon.after_commit.")
       end
     end
@@ -312,6 +405,8 @@ module Nemcon
     private
 
     def committed? = (@decision ||= @transaction ? Sidecar.await_decision(@transaction) : "aborted") == "committed"
+
+    def independent?(config) = INDEPENDENT_DATABASES.include?(config.name) && config.name != @db.pool.db_config.name
 
     def check_late_statement(text)
       return if committed? || !Sql.new(text).writes?
@@ -321,7 +416,7 @@ module Nemcon
     end
 
     def open_transaction
-      own_step do
+      failing_part_on_error do
         take_turn
         @db.nemcon_part = self
         # The handler's transactions become savepoints, so that its rollbacks keep their meaning.
@@ -329,7 +424,7 @@ module Nemcon
         @driver = @db.raw_connection
         join
         @db.execute("SELECT 1", "nemcon")
-        refuse("The recipe can't see the statements of this version of Rails.") unless @is_watched
+        refuse("The recipe can't see the statements of this version of Rails.") if @statement_count.zero?
       end
     end
 
@@ -361,7 +456,7 @@ module Nemcon
 
     def finish
       @deferred.note_rollbacks
-      own_step { prepare }
+      failing_part_on_error { prepare }
       raise @failure if @failure # Another thread was refused meanwhile.
     end
 
@@ -391,7 +486,7 @@ module Nemcon
       @db.nemcon_part = part
     end
 
-    def own_step
+    def failing_part_on_error
       yield
     rescue StandardError => e
       fail_with(e)
@@ -405,6 +500,8 @@ module Nemcon
 
   # The request reads its changed rows out and rolls back, and the sidecar commits them with the decision.
   class SqlitePart < Part
+    FOREIGN_KEYS_SPELLINGS = { 0 => %w[off false no 0], 1 => %w[on true yes 1] }.freeze
+
     # SQLite's only level is serializable.
     def check_isolation(_level) = nil
 
@@ -413,8 +510,18 @@ module Nemcon
     def take_turn = @script = Sidecar.ask("/v1/parts", @ticket, "{}")
     def join = query(@script["first"])
     def open? = @driver && !@driver.closed? && @driver.transaction_active?
-    def execute(_sql) = yield
     def query(statements) = statements.map { |sql| @driver.prepare(sql) { _1.step&.first } }.last
+
+    # A second connection to the request's file would wait for the request's own lock.
+    def independent?(config) = super && config.database != @db.pool.db_config.database
+
+    def execute(sql)
+      values = sql.foreign_keys_values
+      if values.any? && (values - FOREIGN_KEYS_SPELLINGS[query(["PRAGMA foreign_keys"])]).any?
+        refuse("SQLite ignores PRAGMA foreign_keys within a ticket's transaction.")
+      end
+      yield
+    end
 
     def prepare
       rows = query([query(@script["last"])])
@@ -435,7 +542,7 @@ module Nemcon
     LEVELS = ["read uncommitted", "read committed", "repeatable read", "serializable"].freeze
 
     def check_isolation(level)
-      own = own_step { query("SHOW transaction_isolation") }
+      own = failing_part_on_error { query("SHOW transaction_isolation") }
       return if LEVELS.index(level.to_s.tr("_", " "))&.<=(LEVELS.index(own))
 
       refuse("The isolation level #{level} has to be the connection's default.")
@@ -453,27 +560,43 @@ module Nemcon
       @driver && !@driver.finished? && [PG::PQTRANS_INTRANS, PG::PQTRANS_INERROR].include?(@driver.transaction_status)
     end
 
+    # A prepared statement fails once its table has a new column, and within a transaction Rails can't prepare it again.
+    # A rerun would meet the same statement on other connections and in other processes.
+    def handle = @db.unprepared_statement { super }
+
+    def roll_back
+      super
+      @db.clear_cache! if @has_stale_statement && @db.active?
+    end
+
     def execute(sql, &send)
       return guarded(&send) if @has_read && sql.overwrites? && @driver.transaction_status == PG::PQTRANS_INTRANS
 
-      as_without_ticket(&send)
+      with_statement_savepoint(&send)
     rescue StandardError => e
+      fail_for_stale_statement if Failure.stale_statement?(e)
       Failure.outage?(e) || Failure.sql_state(e)&.match?(/\A(40...|25001|2D000)\z/) ? fail_with(e) : raise
     ensure
       @has_read = true if sql.reads?
     end
 
+    # Code can still ask for a prepared statement by itself.
+    def fail_for_stale_statement
+      @has_stale_statement = true
+      fail_with(Failure.new("CONFLICT A table has changed since a statement was prepared."))
+    end
+
     # Outside a local transaction, an error undoes only its statement.
-    def as_without_ticket(&send) = @db.open_transactions > 1 ? send.call : in_savepoint(&send)
+    def with_statement_savepoint(&send) = @db.open_transactions > 1 ? send.call : in_savepoint(&send)
 
     def in_savepoint
-      own_step { query("SAVEPOINT nemcon") }
+      failing_part_on_error { query("SAVEPOINT nemcon") }
       begin
         yield
       rescue StandardError
-        own_step { query("ROLLBACK TO nemcon; RELEASE nemcon") }
+        failing_part_on_error { query("ROLLBACK TO nemcon; RELEASE nemcon") }
         raise
-      end.tap { own_step { query("RELEASE nemcon") } }
+      end.tap { failing_part_on_error { query("RELEASE nemcon") } }
     end
 
     # A value that is written back to a locked row may stem from before the write of the lock's holder.
@@ -484,7 +607,7 @@ module Nemcon
       end
     rescue StandardError => e
       # The second run waits for the holder, or repeats the error. If it changes no row, a version column has noticed.
-      result = as_without_ticket(&send)
+      result = with_statement_savepoint(&send)
       return result if !%w[55P03 57014].include?(Failure.sql_state(e)) || result.try(:cmd_tuples)&.zero?
 
       fail_with(Failure.new("CONFLICT Another transaction was changing this row."))
@@ -497,16 +620,25 @@ module Nemcon
 
     def call(env)
       request = Request.new(env["HTTP_NEMCON_CONTEXT"] || "none")
-      Nemcon.serve(request) { env.key?("HTTP_NEMCON_TICKET") ? join(request, env) : @app.call(env) }
+      env.key?("HTTP_NEMCON_TICKET") ? Nemcon.serve(request) { join(request, env) } : serve_plain(request, env)
     end
 
     private
+
+    # The request lasts until the server closes its body, since a streamed body may call services.
+    def serve_plain(request, env)
+      status, headers, body = Nemcon.within(request) { @app.call(env) }
+      response = [status, headers, Rack::BodyProxy.new(Body.new(request, body)) { request.has_ended = true }]
+    ensure
+      request.has_ended = true unless response
+    end
 
     def join(request, env)
       unless env["HTTP_NEMCON_TICKET"].b.match?(/\A[\w.-]+~[\w-]{22}\z/)
         return failed(400, "TICKET_REFUSED This is no ticket.")
       end
 
+      request.context = UNPROXIED if ["none", ""].include?(request.context)
       request.part = env["nemcon.part"] = Part.for(env)
       request.part.run { @app.call(env) }
     rescue Failure => e
@@ -519,13 +651,30 @@ module Nemcon
     end
   end
 
-  # Adds the header Nemcon-Rollback. It is the first middleware, so that it also sees what `exceptions_app` answers.
-  class RollbackHeader
+  # Runs the methods of a response's body for its request.
+  class Body
+    def initialize(request, body)
+      @request = request
+      @body = body
+    end
+
+    def respond_to_missing?(name, _include_private = false) = @body.respond_to?(name)
+
+    def method_missing(name, *arguments, &block)
+      @body.respond_to?(name) ? Nemcon.within(@request) { @body.public_send(name, *arguments, &block) } : super
+    end
+  end
+
+  # Shows the part its final status, and adds the header Nemcon-Rollback. It is the first middleware, so that it also
+  # sees what `exceptions_app` answers.
+  class FinalResponse
     def initialize(app) = @app = app
 
     def call(env)
       status, headers, body = response = @app.call(env)
-      rollback = env["nemcon.part"]&.rollback_header(status.to_i)
+      part = env["nemcon.part"] or return response
+      part.note_status(status.to_i)
+      rollback = part.rollback_header(status.to_i)
       rollback ? [status, headers.merge("nemcon-rollback" => rollback), body] : response
     end
   end
@@ -535,6 +684,104 @@ module Nemcon
     def rescue_with_handler(...)
       Nemcon.part&.note_exception
       super
+    end
+  end
+
+  # What a request has done to its session in one store.
+  class SessionChanges
+    # Whether the store's statements are in the request's transaction.
+    attr_accessor :is_joined
+
+    def initialize(part, request)
+      @part = part
+      @request = request
+      @changes = []
+      @deleted_ids = []
+    end
+
+    # Keeps a change for after the decision. Returns whether the store must not get it now.
+    def hold(id, is_deletion: false, &change)
+      return false unless awaits_answer?
+
+      @changes << [id, change]
+      @deleted_ids << id.to_s if is_deletion
+      !is_joined
+    end
+
+    def awaits_answer?
+      @awaits_answer = @part.on_answer { save(_1) } if @awaits_answer.nil?
+      @awaits_answer
+    end
+
+    def deleted?(id) = @deleted_ids.include?(id.to_s)
+
+    private
+
+    def save(answer)
+      return unless answer == "aborted" || (answer == "committed" && !is_joined)
+
+      @changes.each do |id, change|
+        # Some stores take the id from the request, and not from their argument.
+        @request.session_options[:id] = id
+        change.call
+      end
+    end
+  end
+
+  # Saves a request's session once, for the response that the client gets.
+  module SessionStore
+    COOKIE_STORES = %w[ActionDispatch::Session::CookieStore Rack::Session::Cookie].freeze
+
+    # Each store defines the methods below by itself, so they are prepended to each instance.
+    module Installation
+      def initialize(...)
+        super
+        singleton_class.prepend(SessionStore) if (self.class.ancestors.map(&:name) & COOKIE_STORES).empty?
+      end
+    end
+
+    # A 5xx leaves the session as it was, so its cookie must not name a new one.
+    def commit_session(request, response)
+      super unless response.status.to_i >= 500 && request.session.loaded? && nemcon_changes(request)&.awaits_answer?
+    end
+
+    def find_session(request, id)
+      changes = nemcon_changes(request) or return super
+      count = Nemcon.part.statement_count
+      found = super(request, (id unless changes.deleted?(id)))
+      changes.is_joined ||= Nemcon.part.statement_count > count
+      found
+    end
+
+    def write_session(request, id, data, options)
+      is_held = nemcon_changes(request)&.hold(id) do
+        nemcon_keeping_id(id) { super(request, id, data, options) } or Nemcon.log("A session could not be saved.")
+      end
+      is_held ? id : super
+    end
+
+    def delete_session(request, id, options)
+      is_held = nemcon_changes(request)&.hold(id, is_deletion: true) do
+        super(request, id, options.to_hash.merge(drop: true))
+      end
+      is_held ? (generate_sid unless options[:drop]) : super
+    end
+
+    def generate_sid(...) = Thread.current[:nemcon_session_id] || super
+
+    private
+
+    def nemcon_changes(request)
+      part = Nemcon.request&.part or return
+      (request.env["nemcon.sessions"] ||= {})[self] ||= SessionChanges.new(part, request)
+    end
+
+    # A store may make up a new id for a session that it does not find, but the client's cookie has this one.
+    def nemcon_keeping_id(id)
+      Thread.current[:nemcon_session_id] = id
+      yield
+    ensure
+      Thread.current[:nemcon_session_id] = nil
     end
   end
 
@@ -648,26 +895,34 @@ module Nemcon
     def post(*arguments, &task) = super(*arguments, &Threads.bind(task))
   end
 
-  # Sends the context with each call of Net::HTTP, which Faraday and most other clients use.
+  # Sends the context with each call of Net::HTTP, which Faraday and most other clients use. A call that has failed
+  # for nemcon fails the request, whatever the handler does.
   module Calls
-    def request(call, ...)
+    def request(call, body = nil)
       call["Nemcon-Context"] = Nemcon.context if Nemcon.context
       # The sidecar takes calls to other services on loopback.
-      is_to_service = %w[127.0.0.1 localhost ::1].include?(address) && Nemcon.context != "none"
+      is_to_service = %w[127.0.0.1 localhost ::1].include?(address) && !["none", UNPROXIED].include?(Nemcon.context)
       Nemcon.part&.note_call if is_to_service && !%w[GET HEAD].include?(call.method)
-      super
+      return super.tap { Nemcon.part&.note_call_response(_1) } unless block_given?
+
+      # The caller's block may raise or return.
+      super do |response|
+        Nemcon.part&.note_call_response(response)
+        yield response
+      end
     end
   end
 
   # Installs all of the above.
   class Railtie < Rails::Railtie
     config.app_middleware.insert_before ActionDispatch::Callbacks, Middleware
-    config.app_middleware.unshift RollbackHeader
+    config.app_middleware.unshift FinalResponse
     config.after_initialize do |app|
       raise "nemcon.rb needs the isolation_level :thread." if app.config.active_support.isolation_level == :fiber
     end
 
     Net::HTTP.prepend(Calls)
+    Rack::Session::Abstract::Persisted.prepend(SessionStore::Installation)
     Thread.prepend(Threads)
     Thread.singleton_class.prepend(ThreadStarts)
     Concurrent::RubyExecutorService.prepend(Tasks)

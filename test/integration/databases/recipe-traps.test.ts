@@ -53,6 +53,12 @@ const TRAPS: readonly Trap[] = [
     cause: /transaction has ended/,
     only: ["sqlite"],
   },
+  {
+    name: "a switch of foreign keys, which SQLite would ignore,",
+    steps: ["PRAGMA foreign_keys = OFF"],
+    cause: /ignores PRAGMA foreign_keys/,
+    only: ["sqlite"],
+  },
   { name: "a change of the schema", steps: ["CREATE TABLE t (n)"], cause: /schema/, only: ["sqlite"] },
   {
     name: "a lost connection",
@@ -67,7 +73,10 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     startApplication(framework, site().database, site().url),
   );
   const callee = shared("recipe-callee", async () => {
-    const server = createServer(({ headers }, response) => response.end(headers["nemcon-context"] ?? "no header"));
+    const server = createServer(({ headers, url }, response) => {
+      if (url === "/conflict") response.writeHead(500, { "Nemcon-Failure": "CONFLICT The callee has lost." });
+      response.end(headers["nemcon-context"] ?? "no header");
+    });
     await once(server.listen(0, "127.0.0.1"), "listening");
     return { call: `CALL http://127.0.0.1:${(server.address() as AddressInfo).port}/`, close: () => server.close() };
   });
@@ -230,6 +239,41 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     expect(contextsIn(body)).toEqual(["c1", "none", "c1", "c1", "no header"].slice(0, 2 + threads.length));
     const plain = await (await fetch(...request([call, ...threads]))).text();
     expect(contextsIn(plain)).toEqual(["none", "none", "none", "no header"].slice(0, 1 + threads.length));
+  });
+
+  test.for([{}, { "Nemcon-Context": "none" }])(
+    "a ticket with %j gives its calls the context `unproxied`",
+    async (headers) => {
+      const { body } = await joined([callee().call], undefined, headers);
+      expect(JSON.parse(body).answers).toEqual([{ status: 200, body: "unproxied" }]);
+    },
+  );
+
+  test("a call's Nemcon-Failure fails the request, although the handler ignores it", async () => {
+    const call = `${callee().call}conflict`;
+    for (const step of framework === "rails" ? [call, call.replace("CALL", "READ"), `THREAD ${call}`] : [call]) {
+      const ended = await joined([WRITE, step], undefined, { "Nemcon-Context": "c1" });
+      expect(ended, step).toMatchObject({ outcome: "aborted", status: 500, failure: "CONFLICT The callee has lost." });
+    }
+    expect(await joined([WRITE, `OUTSIDE ${call}`]), log()).toMatchObject({ outcome: "committed" });
+  });
+
+  test("a plain request keeps its context while its body is streamed", async () => {
+    const response = await fetch(...request([`STREAM ${callee().call}`], { "Nemcon-Context": "c1" }));
+    expect(await response.json()).toEqual({ status: 200, body: "c1" });
+  });
+
+  test.runIf(framework === "laravel")("a response arrives whole after a listener has added to it", async () => {
+    expect((await joined(["APPEND the end"])).body).toMatch(/}the end$/);
+  });
+
+  test.runIf(kind === "sqlite")("foreign keys can be read, and set to the value that they have", async () => {
+    const ended = await joined([WRITE, "PRAGMA foreign_keys", "PRAGMA foreign_keys = 1"]);
+    expect(ended, log()).toMatchObject({ outcome: "committed" });
+  });
+
+  test.runIf(framework === "rails")("the answer of Warden's failure app counts as a rendered exception", async () => {
+    expect(await joined(["DENY"])).toMatchObject({ status: 302, rollback: "after-call" });
   });
 
   test("a success after a local rollback around a call aborts", async () => {

@@ -30,6 +30,8 @@
  * | THREAD, POOL, UNKNOWN step        | Rails: in a new thread, a pool's, or one from before the request     |
  * | LATE step                         | Rails: in a new thread, after the response                           |
  * | FIBER step                        | Rails: in a new fiber                                                |
+ * | READ URL                          | Rails: begins to read a response in a block, and leaves that early   |
+ * | DENY                              | Rails: throws `:warden`, which a middleware answers by a redirect    |
  * | HOOK, JOBS step                   | Rails from 7.2: `after_all_transactions_commit`, `perform_all_later` |
  * | RETRY, UNIQUE, TERMINATING step   | Laravel: in three attempts, a unique job, or after the response      |
  * | HANDLED step                      | Laravel: after the middleware, before the response                   |

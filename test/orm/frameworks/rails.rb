@@ -50,6 +50,17 @@ class Rejection < StandardError; end
 # An exception that leaves the controller, and that `exceptions_app` renders as a redirect.
 class Escape < StandardError; end
 
+# Answers as Warden does with a failure app that redirects.
+class Gatekeeper
+  def initialize(app) = @app = app
+
+  def call(env)
+    catch(:warden) { return @app.call(env) }
+    env["warden.options"] = {}
+    [302, { "location" => "/shop" }, []]
+  end
+end
+
 class Shop < Rails::Application
   config.load_defaults Rails::VERSION::STRING.to_f
   config.root = Dir.pwd
@@ -62,6 +73,7 @@ class Shop < Rails::Application
   config.action_controller.default_protect_from_forgery = false
   config.active_job.queue_adapter = :async
   config.active_record.migration_error = false
+  config.middleware.use Gatekeeper
   config.cache_store = :file_store, "cache"
   stores = { "server" => :cache_store, "database" => DatabaseStore, "cookie" => :cookie_store }
   config.session_store stores.fetch(ENV.fetch("SESSIONS", "server")), key: "shop"
@@ -175,6 +187,7 @@ class Steps
     when "CACHE" then sql(Cache.connection, rest)
     when "SEND" then sql(db, "INSERT INTO outbox (topic, body) VALUES ('events', '#{rest}')")
     when "FIBER" then Fiber.new { run(rest) }.resume
+    when "READ" then Net::HTTP.get_response(URI(rest)) { break {} }
     when "CALL" then call("POST", *rest.split(" ", 2))
     when "PUT" then call("PUT", *rest.split(" ", 2))
     when /\A[A-Z]+\z/ then effect(word, rest) || sql(db, step)
@@ -201,6 +214,7 @@ class Steps
     when "REFUSE" then refuse(rest)
     when "REJECT" then raise Rejection, rest
     when "ESCAPE" then raise Escape
+    when "DENY" then throw :warden
     when "EMPTY" then @request.session.delete(:cart)
     when "RENEW" then renew_session
     when "STRAY" then db.rollback_transaction if db.transaction_open?
