@@ -1,4 +1,4 @@
-// A service with GORM and the recipes: `service URL PORT`. It knows the steps of ../chains.test.ts.
+// A service with GORM and the recipes: `service URL PORT`. It knows the steps of ../chains.test.ts and ../go.test.ts.
 package main
 
 import (
@@ -9,17 +9,21 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
 	"gorm.io/gorm/logger"
 )
 
-func call(ctx context.Context, target string) error {
+var errRollback = errors.New("the step ROLLBACK ends a nested transaction")
+
+func call(ctx context.Context, method, target string) error {
 	url, body, _ := strings.Cut(target, " ")
-	request, _ := http.NewRequestWithContext(ctx, "POST", url, strings.NewReader(body))
+	request, _ := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
 	response, err := Calls.Do(request)
 	if err != nil {
@@ -28,28 +32,72 @@ func call(ctx context.Context, target string) error {
 	return response.Body.Close()
 }
 
-func run(tx *gorm.DB, response http.ResponseWriter, request *http.Request) error {
-	var body struct{ Steps []string }
-	err := json.NewDecoder(request.Body).Decode(&body)
-	for _, step := range body.Steps {
-		if err != nil {
-			break
+func runStep(tx *gorm.DB, response http.ResponseWriter, request *http.Request, step string) error {
+	switch word, rest, _ := strings.Cut(step, " "); word {
+	case "CALL":
+		return call(request.Context(), http.MethodPost, rest)
+	case "PUT":
+		return call(request.Context(), http.MethodPut, rest)
+	case "UNKNOWN":
+		return call(context.Background(), http.MethodPost, strings.TrimPrefix(rest, "CALL "))
+	case "STATUS":
+		status, _ := strconv.Atoi(rest)
+		response.WriteHeader(status)
+	case "REFUSE":
+		SetRollbackOnly(request.Context())
+		http.Redirect(response, request, "/shop", http.StatusFound)
+	case "REDIRECT":
+		http.Redirect(response, request, "/shop", http.StatusFound)
+	case "FLUSH":
+		response.(http.Flusher).Flush()
+	case "RAISE":
+		return errors.New("the handler has failed")
+	case "PANIC":
+		panic("the handler has a bug")
+	case "HANG_UP":
+		panic(http.ErrAbortHandler)
+	case "DIE":
+		if os.Remove(rest) == nil {
+			syscall.Kill(os.Getpid(), syscall.SIGKILL)
+			select {}
 		}
-		switch word, rest, _ := strings.Cut(step, " "); word {
-		case "CALL":
-			err = call(request.Context(), rest)
-		case "UNKNOWN":
-			err = call(context.Background(), strings.TrimPrefix(rest, "CALL "))
-		case "STATUS":
-			status, _ := strconv.Atoi(rest)
-			response.WriteHeader(status)
-		case "RAISE":
-			err = errors.New("the handler has failed")
-		default:
-			err = tx.Exec(step).Error
+	case "TRY":
+		runStep(tx, response, request, rest)
+	case "READ":
+		var rows []map[string]any
+		return tx.Table(rest).Find(&rows).Error
+	default:
+		return tx.Exec(step).Error
+	}
+	return nil
+}
+
+// runSteps runs the steps between BEGIN and ROLLBACK in a nested transaction.
+func runSteps(tx *gorm.DB, response http.ResponseWriter, request *http.Request, steps []string) error {
+	for at, step := range steps {
+		if step == "BEGIN" {
+			end := slices.Index(steps, "ROLLBACK")
+			err := tx.Transaction(func(nested *gorm.DB) error {
+				return errors.Join(runSteps(nested, response, request, steps[at+1:end]), errRollback)
+			})
+			if !errors.Is(err, errRollback) {
+				return err
+			}
+			return runSteps(tx, response, request, steps[end+1:])
+		}
+		if err := runStep(tx, response, request, step); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
+}
+
+func run(tx *gorm.DB, response http.ResponseWriter, request *http.Request) error {
+	var body struct{ Steps []string }
+	if err := json.NewDecoder(request.Body).Decode(&body); err != nil {
+		return err
+	}
+	return runSteps(tx, response, request, body.Steps)
 }
 
 func main() {
@@ -58,6 +106,8 @@ func main() {
 	if err = errors.Join(err, refused); err != nil {
 		panic(err)
 	}
+	pool, _ := db.DB()
+	pool.SetMaxIdleConns(10)
 	fmt.Println(os.Args[2])
 	panic(http.Serve(listener, Handle(db, run)))
 }
