@@ -4,7 +4,8 @@ import { readdirSync, readFileSync } from "node:fs";
 
 const folder = new URL("../../examples/recipes/", import.meta.url);
 
+/** A Java class loses its `public`, since the program's file has another name. */
 export function recipeWith(words: string): string | undefined {
   const all = readdirSync(folder).map((file) => readFileSync(new URL(file, folder), "utf8"));
-  return all.find((text) => text.includes(words));
+  return all.find((text) => text.includes(words))?.replace(/^public class /m, "class ");
 }

@@ -125,5 +125,5 @@ export async function javaOrms(folder: string, files: readonly string[]): Promis
   const install = ["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies"] as const;
   const path = [folder, join(await installed("java", ["pom.xml"], install), "target", "dependency", "*")];
   await runIn(folder, ["javac", "-proc:none", "-cp", path.join(delimiter), ...files]);
-  return ["java", "-XX:TieredStopAtLevel=1", "-cp", path.join(delimiter)];
+  return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path.join(delimiter)];
 }

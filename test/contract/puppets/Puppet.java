@@ -1,8 +1,12 @@
 package contract;
 
+import jakarta.servlet.http.HttpServletResponse;
 import java.io.*;
 import java.net.Socket;
 import java.net.URI;
+import java.sql.*;
+import java.util.*;
+import javax.sql.DataSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;

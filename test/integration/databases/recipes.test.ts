@@ -32,6 +32,7 @@ const PROGRAMS = [
   "Spring.java",
   "Boot.java",
   "Overwrites.java",
+  "Tenants.java",
 ];
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
@@ -55,6 +56,13 @@ function inGo(folder: string): Promise<CommandLine> {
   cpSync(join(root, "examples", "recipes", "joined.go"), join(goFolder, "joined.go"));
   return (goProgram ??= goOrms(goFolder));
 }
+
+/** For a port and a path: what sends a request, and returns its status with its failure or its body. */
+const postTo = (port: string) => (path: string) => async (ticket?: string) => {
+  const headers = ticket === undefined ? {} : { "Nemcon-Ticket": ticket };
+  const response = await fetch(`http://127.0.0.1:${port}/${path}`, { method: "POST", headers });
+  return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
+};
 
 test("Spring's guard tells an overwrite from a relative update", async () => {
   const folder = project();
@@ -171,11 +179,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const java = await javaOrms(folder, ["-d", ".", "Boot.java"]);
     const { url, order, sold } = await stockOn(server);
     const port = await startService(folder, [...java, "stock.Boot", url])("", "", "");
-    const post = (path: string) => async (ticket?: string) => {
-      const headers = ticket === undefined ? {} : { "Nemcon-Ticket": ticket };
-      const response = await fetch(`http://127.0.0.1:${port}/${path}`, { method: "POST", headers });
-      return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
-    };
+    const post = postTo(port);
     for (const path of ["plain", "duplicate", "rollback", "404"]) {
       const plain = await post(path)();
       expect.soft(await sold(), path).toEqual(["a", "b"]);
@@ -196,7 +200,42 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
         .soft([...(await order(post(path))), await sold()], path)
         .toEqual([expect.stringContaining(cause), "aborted", []]);
     expect([await post("plain")("made up"), await sold()]).toEqual([expect.stringContaining("400 TICKET_REFUSED"), []]);
+    expect([await post("idle")("made up"), await order(post("idle"))], "no handler runs for a made-up ticket").toEqual([
+      expect.stringContaining("400 TICKET_REFUSED"),
+      ["200 idle 1", "committed"],
+    ]);
+    expect([...(await order(post("lock"))), await sold()], "a lock timeout ends with its local transaction").toEqual([
+      "200 1234ms true",
+      "committed",
+      ["a"],
+    ]);
   });
+
+  test.for(["eager", "lazy"])(
+    "Spring joins where a plain request would write, with routing that is %s and pools without auto-commit",
+    async (kind) => {
+      const folder = project();
+      const java = await javaOrms(folder, ["-d", ".", "Tenants.java"]);
+      const { url, order, sold } = await stockOn(server);
+      const other = `tenant_${kind}`;
+      await server.create(other, "CREATE TABLE sale (id text)");
+      const command = [...java, "tenants.Tenants", url, server.urlOf(other), kind] as const;
+      const post = postTo(await startService(folder, command)("", "", ""));
+      const joined = async (path: string) => [...(await order(post(path))), await sold()];
+      const refused = (cause: string) => [expect.stringContaining(cause), "aborted", []];
+      for (const path of ["sell?tenant=own", "rollback", "uncommitted"]) {
+        expect.soft([await post(path)(), await sold()], `plain ${path}`).toEqual(["200 [a]", ["a"]]);
+        expect.soft(await joined(path), path).toEqual(["200 [a]", "committed", ["a"]]);
+      }
+      expect.soft(await joined("idle")).toEqual(["200 idle", "committed", []]);
+      expect.soft(await joined("sell?tenant=other")).toEqual(refused("a database that no participant serves"));
+      expect.soft(await joined("switch")).toEqual(refused("a second target"));
+      expect.soft(await joined("user")).toEqual(refused("a user of its own"));
+      if (kind === "lazy") expect.soft(await joined("late")).toEqual(refused("a database that no participant serves"));
+      for (const path of ["sell", "idle"]) expect.soft(await post(path)("made up")).toContain("400 TICKET_REFUSED");
+      expect(await server.sql(other, "TABLE sale")).toEqual([]);
+    },
+  );
 
   const others: Readonly<Record<string, (folder: string) => Promise<CommandLine>>> = {
     SQLAlchemy: async () => [...(await pythonOrms()), "with_sqlalchemy.py"],

@@ -13,5 +13,7 @@
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-tomcat</artifactId><version>4.0.5</version></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-webmvc</artifactId><version>4.0.5</version></dependency>
     <dependency><groupId>com.zaxxer</groupId><artifactId>HikariCP</artifactId><version>7.0.2</version></dependency>
+    <dependency><groupId>org.springframework.session</groupId><artifactId>spring-session-jdbc</artifactId><version>4.0.2</version></dependency>
+    <dependency><groupId>org.springframework.security</groupId><artifactId>spring-security-web</artifactId><version>7.0.4</version></dependency>
   </dependencies>
 </project>

@@ -1,8 +1,12 @@
 package stock;
 
 import jakarta.persistence.*;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
 import java.net.URI;
+import java.util.Map;
 import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
@@ -24,6 +28,7 @@ public class Boot {
   @Autowired JdbcTemplate jdbc;
   @Autowired PlatformTransactionManager manager;
   @PersistenceContext EntityManager entities;
+  final AtomicInteger idleRuns = new AtomicInteger();
 
   void sell(TransactionTemplate transaction, String id, Runnable then) {
     transaction.executeWithoutResult(status -> {
@@ -38,6 +43,26 @@ public class Boot {
   @PostMapping("/async")
   Callable<Integer> async() {
     return () -> jdbc.update("INSERT INTO sale VALUES ('a')");
+  }
+
+  /** Locks a row with the standard hint, and then sets a timeout itself. Returns whether either has lasted. */
+  @PostMapping("/lock")
+  String lock() {
+    var transaction = new TransactionTemplate(manager);
+    var before = jdbc.queryForObject("SHOW lock_timeout", String.class);
+    jdbc.update("INSERT INTO sale VALUES ('a')");
+    transaction.executeWithoutResult(status ->
+        entities.find(Sale.class, "a", LockModeType.PESSIMISTIC_WRITE, Map.of("jakarta.persistence.lock.timeout", 3_000)));
+    var within = transaction.execute(status -> {
+      jdbc.execute("SET LOCAL lock_timeout = 1234");
+      return jdbc.queryForObject("SHOW lock_timeout", String.class);
+    });
+    return within + " " + before.equals(jdbc.queryForObject("SHOW lock_timeout", String.class));
+  }
+
+  @PostMapping("/idle")
+  String idle() {
+    return "idle " + idleRuns.incrementAndGet();
   }
 
   @PostMapping("/{fault}")

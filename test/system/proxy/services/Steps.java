@@ -1,50 +1,287 @@
 package steps;
 
+import com.zaxxer.hikari.HikariDataSource;
+import jakarta.servlet.Filter;
+import jakarta.servlet.http.*;
+import java.io.File;
+import java.io.Serializable;
 import java.net.URI;
+import java.util.*;
 import java.util.concurrent.CompletableFuture;
-import org.springframework.beans.factory.annotation.Autowired;
+import javax.sql.DataSource;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.SpringApplication;
-import org.springframework.boot.autoconfigure.SpringBootApplication;
-import org.springframework.http.MediaType;
+import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.boot.tomcat.autoconfigure.servlet.TomcatServletWebServerAutoConfiguration;
+import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.boot.webmvc.autoconfigure.DispatcherServletAutoConfiguration;
+import org.springframework.context.annotation.*;
+import org.springframework.core.env.Environment;
+import org.springframework.core.io.ClassPathResource;
+import org.springframework.http.*;
+import org.springframework.http.client.SimpleClientHttpRequestFactory;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.init.ResourceDatabasePopulator;
+import org.springframework.jdbc.support.JdbcTransactionManager;
+import org.springframework.security.access.AccessDeniedException;
+import org.springframework.security.web.access.ExceptionTranslationFilter;
+import org.springframework.security.web.csrf.*;
+import org.springframework.session.jdbc.config.annotation.web.http.EnableJdbcHttpSession;
+import org.springframework.stereotype.Controller;
+import org.springframework.transaction.*;
+import org.springframework.transaction.support.*;
 import org.springframework.web.bind.annotation.*;
 import org.springframework.web.client.RestClient;
+import org.springframework.web.server.ResponseStatusException;
+import org.springframework.web.servlet.ModelAndView;
+import org.springframework.web.servlet.config.annotation.EnableWebMvc;
+import org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody;
+import org.springframework.web.servlet.support.RequestContextUtils;
+import org.springframework.web.util.HtmlUtils;
 
-/** A Spring Boot service with the recipes: `Steps URL PORT`. It knows the steps of ../chains.test.ts. */
-@SpringBootApplication
-@RestController
+/**
+ * A Spring Boot service with the recipes: `Steps URL PORT`. It knows the steps of ../chains.test.ts and
+ * ../spring.test.ts, and has a shop. Tests kill it often, so it names its beans, which is faster than a scan.
+ */
+@Configuration(proxyBeanMethods = false)
+@ImportAutoConfiguration({TomcatServletWebServerAutoConfiguration.class, DispatcherServletAutoConfiguration.class})
+@EnableWebMvc
+@Import({NemconFilter.class, Steps.Shop.class, Steps.SessionsInDatabase.class})
 public class Steps {
-  final RestClient client = RestClient.builder().requestInterceptor(new NemconCalls()).build();
-  @Autowired JdbcTemplate jdbc;
-
-  void call(String target) {
-    var words = target.split(" ", 2);
-    client.post().uri(URI.create(words[0])).contentType(MediaType.APPLICATION_JSON).body(words[1])
-        .exchange((request, response) -> response.getStatusCode());
+  static class Rejected extends RuntimeException {
+    Rejected(String message) {
+      super(message);
+    }
   }
 
-  @PostMapping("/**")
-  void run(@RequestBody String body, jakarta.servlet.http.HttpServletResponse response) {
-    for (var step : jdbc.queryForList("SELECT json_array_elements_text(?::json -> 'steps')", String.class, body)) {
+  static class Catalog {
+    String item() {
+      return "lamp";
+    }
+  }
+
+  /** A session-scoped bean. One in memory has a service that is not Serializable, as such beans often do. */
+  record Cart(List<String> items, Catalog catalog) implements Serializable {}
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnProperty(name = "SESSIONS", havingValue = "database")
+  @EnableJdbcHttpSession
+  static class SessionsInDatabase {
+    SessionsInDatabase(DataSource dataSource) {
+      var schema = new ResourceDatabasePopulator(
+          new ClassPathResource("org/springframework/session/jdbc/schema-postgresql.sql"));
+      // The tables exist after a restart.
+      schema.setContinueOnError(true);
+      schema.execute(dataSource);
+    }
+  }
+
+  @Bean
+  static DataSource dataSource(Environment settings) {
+    var url = URI.create(settings.getRequiredProperty("database"));
+    var pool = new HikariDataSource();
+    pool.setJdbcUrl("jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath());
+    pool.setUsername(url.getUserInfo());
+    pool.setMinimumIdle(1);
+    return pool;
+  }
+
+  @Bean
+  static PlatformTransactionManager transactionManager(DataSource dataSource) {
+    return new JdbcTransactionManager(dataSource);
+  }
+
+  @Bean
+  @Scope("session")
+  static Cart cart(Environment settings) {
+    return new Cart(new ArrayList<>(), "database".equals(settings.getProperty("SESSIONS")) ? null : new Catalog());
+  }
+
+  @Bean
+  static FilterRegistrationBean<Filter> csrfFilter() {
+    var registration = new FilterRegistrationBean<Filter>(new CsrfFilter(new HttpSessionCsrfTokenRepository()));
+    registration.addUrlPatterns("/shop", "/orders/shop");
+    registration.setOrder(-101);
+    return registration;
+  }
+
+  @Bean
+  static FilterRegistrationBean<Filter> securityFilter() {
+    var filter = new ExceptionTranslationFilter((request, response, cause) -> response.sendRedirect("/login"));
+    filter.setAccessDeniedHandler((request, response, cause) -> response.sendRedirect("/login"));
+    var registration = new FilterRegistrationBean<Filter>(filter);
+    registration.setOrder(-100);
+    return registration;
+  }
+
+  @Controller
+  static class Shop {
+    final RestClient client = RestClient.builder()
+        .requestFactory(new SimpleClientHttpRequestFactory())
+        .requestInterceptor(new NemconCalls())
+        .build();
+    final JdbcTemplate jdbc;
+    final PlatformTransactionManager transactions;
+    final ObjectProvider<Cart> cart;
+
+    Shop(DataSource dataSource, PlatformTransactionManager transactions, ObjectProvider<Cart> cart) {
+      jdbc = new JdbcTemplate(dataSource);
+      this.transactions = transactions;
+      this.cart = cart;
+    }
+
+    @RequestMapping(path = "/**", method = {RequestMethod.POST, RequestMethod.PUT})
+    ModelAndView order(@RequestBody String body, HttpServletRequest request, HttpServletResponse response)
+        throws Exception {
+      return run(jdbc.queryForList("SELECT json_array_elements_text(?::json -> 'steps')", String.class, body),
+          request, response);
+    }
+
+    @GetMapping("/shop/add")
+    String add() {
+      var own = cart.getObject();
+      own.items().add(own.catalog() == null ? "lamp" : own.catalog().item());
+      return "redirect:/shop";
+    }
+
+    @GetMapping(path = "/shop", produces = MediaType.TEXT_HTML_VALUE)
+    @ResponseBody
+    String show(HttpServletRequest request) {
+      var flash = RequestContextUtils.getInputFlashMap(request);
+      var message = flash == null ? "" : HtmlUtils.htmlEscape((String) flash.get("message"));
+      var token = (CsrfToken) request.getAttribute(CsrfToken.class.getName());
+      return """
+          <!doctype html>
+          <p id="cart">%d</p><p id="message">%s</p>
+          <form method="post" action="/orders/shop">
+            <input type="hidden" name="%s" value="%s">
+            <input type="text" name="steps">
+            <button type="submit">Order</button>
+          </form>
+          """.formatted(cart.getObject().items().size(), message, token.getParameterName(), token.getToken());
+    }
+
+    @PostMapping("/orders/shop")
+    ModelAndView checkOut(@RequestParam("steps") String steps, HttpServletRequest request, HttpServletResponse response)
+        throws Exception {
+      if (cart.getObject().items().isEmpty()) return redirect(request, "Your cart is empty.");
+      var view = run(jdbc.queryForList("SELECT json_array_elements_text(?::json)", String.class, steps),
+          request, response);
+      return view != null || response.getStatus() != 200 ? view : redirect(request, "Placed.");
+    }
+
+    /** A download whose body makes a call, and consists of that call's status. */
+    @PostMapping("/download")
+    StreamingResponseBody download(@RequestBody String target) {
+      return body -> body.write(String.valueOf(call(HttpMethod.POST, target)).getBytes());
+    }
+
+    @PostMapping("/receipt")
+    @ResponseBody
+    String receipt() {
+      return "Thank you.";
+    }
+
+    @ExceptionHandler
+    ModelAndView rejected(Rejected error, HttpServletRequest request) {
+      return redirect(request, error.getMessage());
+    }
+
+    @ExceptionHandler
+    ResponseEntity<String> unavailable(NoSuchElementException error) {
+      return ResponseEntity.ok(error.getMessage());
+    }
+
+    /** Returns the view that a step has chosen, or null. */
+    ModelAndView run(List<String> steps, HttpServletRequest request, HttpServletResponse response) throws Exception {
+      var open = new ArrayDeque<TransactionStatus>();
+      try {
+        for (var step : steps) {
+          var view = runStep(step, open, request, response);
+          if (view != null) return view;
+        }
+        return null;
+      } finally {
+        open.forEach(transactions::rollback);
+      }
+    }
+
+    ModelAndView runStep(String step, Deque<TransactionStatus> open, HttpServletRequest request,
+        HttpServletResponse response) throws Exception {
       var words = step.split(" ", 2);
       switch (words[0]) {
-        case "CALL" -> call(words[1]);
-        case "UNKNOWN" -> CompletableFuture.runAsync(() -> call(words[1].substring("CALL ".length()))).join();
+        case "CALL" -> call(HttpMethod.POST, words[1]);
+        case "PUT" -> call(HttpMethod.PUT, words[1]);
+        case "UNKNOWN" ->
+            CompletableFuture.runAsync(() -> call(HttpMethod.POST, words[1].substring("CALL ".length()))).join();
+        case "BEGIN" ->
+            open.push(transactions.getTransaction(new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED)));
+        case "COMMIT" -> transactions.commit(open.pop());
+        case "ROLLBACK" -> transactions.rollback(open.pop());
+        case "READ" -> jdbc.queryForList("SELECT * FROM " + words[1] + " WHERE ?", true);
         case "STATUS" -> response.setStatus(Integer.parseInt(words[1]));
+        case "REDIRECT" -> response.sendRedirect("/shop");
+        case "SEE_OTHER" -> response.sendRedirect("/shop", 303);
+        case "ERROR" -> throw new ResponseStatusException(HttpStatusCode.valueOf(Integer.parseInt(words[1])));
+        case "FLUSH" -> {
+          response.getOutputStream().write(new byte[100_000]);
+          response.flushBuffer();
+          response.getOutputStream().close();
+        }
+        case "FORWARD" -> {
+          return new ModelAndView("forward:/receipt");
+        }
+        case "REFUSE" -> {
+          NemconFilter.setRollbackOnly();
+          return redirect(request, words[1]);
+        }
         case "RAISE" -> throw new IllegalStateException("The handler has failed.");
+        case "REJECT" -> throw new Rejected(words[1]);
+        case "APOLOGIZE" -> throw new NoSuchElementException(words[1]);
+        case "DENY" -> throw new AccessDeniedException("The user may not order.");
+        case "EMPTY" -> cart.getObject().items().clear();
+        case "RENEW" -> request.changeSessionId();
+        case "LOGOUT" -> {
+          request.getSession().invalidate();
+          request.getSession();
+        }
+        case "DIE" -> die(words[1]);
+        case "TRY" -> {
+          try {
+            return runStep(words[1], open, request, response);
+          } catch (RuntimeException ignored) {
+            // The next step follows.
+          }
+        }
         default -> jdbc.execute(step);
       }
+      return null;
+    }
+
+    int call(HttpMethod method, String target) {
+      var words = target.split(" ", 2);
+      return client.method(method).uri(URI.create(words[0])).contentType(MediaType.APPLICATION_JSON).body(words[1])
+          .exchange((request, response) -> response.getStatusCode().value());
+    }
+
+    static ModelAndView redirect(HttpServletRequest request, String message) {
+      if (request.getSession(false) != null) RequestContextUtils.getOutputFlashMap(request).put("message", message);
+      return new ModelAndView("redirect:/shop");
+    }
+
+    static void die(String path) throws Exception {
+      if (!new File(path).delete()) return;
+      new ProcessBuilder("sh", "-c", "kill -KILL " + ProcessHandle.current().pid()).start();
+      Thread.sleep(Long.MAX_VALUE);
     }
   }
 
   public static void main(String[] arguments) {
-    var url = URI.create(arguments[0]);
     SpringApplication.run(Steps.class,
         "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=" + arguments[1],
-        "--server.tomcat.basedir=.", "--logging.level.root=off",
-        "--spring.autoconfigure.exclude=org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration",
-        "--spring.datasource.url=jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath(),
-        "--spring.datasource.username=" + url.getUserInfo());
+        "--server.tomcat.basedir=.", "--server.tomcat.use-relative-redirects=true",
+        "--server.servlet.session.tracking-modes=cookie", "--logging.level.root=off", "--database=" + arguments[0]);
     System.out.println(arguments[1]);
   }
 }

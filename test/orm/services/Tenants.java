@@ -1,0 +1,112 @@
+package tenants;
+
+import com.zaxxer.hikari.HikariDataSource;
+import jakarta.servlet.Filter;
+import jakarta.servlet.http.HttpServletRequest;
+import java.net.URI;
+import java.util.Map;
+import javax.sql.DataSource;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.annotation.Bean;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.LazyConnectionDataSourceProxy;
+import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
+import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.support.*;
+import org.springframework.web.bind.annotation.*;
+// PAGE: class NemconFilter
+
+/**
+ * A Spring Boot service with a database for each tenant, whose pools have no auto-commit: `Tenants OWN OTHER KIND`.
+ * If KIND is "lazy", its data source chooses at the first statement, and has a replica for read-only transactions.
+ */
+@SpringBootApplication(excludeName = "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration")
+@RestController
+public class Tenants {
+  static final ThreadLocal<String> TENANT = new ThreadLocal<>();
+  static String[] arguments;
+
+  final JdbcTemplate jdbc;
+  final TransactionTemplate writing;
+  final TransactionTemplate reading;
+
+  Tenants(JdbcTemplate jdbc, PlatformTransactionManager manager) {
+    this.jdbc = jdbc;
+    writing = new TransactionTemplate(manager);
+    reading = new TransactionTemplate(manager);
+    reading.setReadOnly(true);
+  }
+
+  @Bean
+  static Filter tenantFilter() {
+    return (request, response, chain) -> {
+      TENANT.set(((HttpServletRequest) request).getParameter("tenant"));
+      try {
+        chain.doFilter(request, response);
+      } finally {
+        TENANT.remove();
+      }
+    };
+  }
+
+  @Bean
+  static DataSource dataSource() {
+    var router = new AbstractRoutingDataSource() {
+      @Override
+      protected Object determineCurrentLookupKey() {
+        return TransactionSynchronizationManager.isCurrentTransactionReadOnly() ? "replica" : TENANT.get();
+      }
+    };
+    var own = poolFor(arguments[0]);
+    router.setTargetDataSources(Map.of("own", own, "other", poolFor(arguments[1]), "replica", poolFor(arguments[0])));
+    router.setDefaultTargetDataSource(own);
+    if (!arguments[2].equals("lazy")) return router;
+    router.initialize();
+    return new LazyConnectionDataSourceProxy(router);
+  }
+
+  static DataSource poolFor(String address) {
+    var url = URI.create(address);
+    var pool = new HikariDataSource();
+    pool.setJdbcUrl("jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath());
+    pool.setUsername(url.getUserInfo());
+    pool.setAutoCommit(false);
+    pool.setMinimumIdle(1);
+    return pool;
+  }
+
+  void sell(String id, Runnable before, Runnable after) {
+    writing.executeWithoutResult(status -> {
+      before.run();
+      jdbc.update("INSERT INTO sale VALUES (?)", id);
+      after.run();
+    });
+  }
+
+  @PostMapping("/{way}")
+  String handle(@PathVariable("way") String way) {
+    Runnable nothing = () -> {};
+    if (way.equals("idle")) return "idle";
+    sell("a", way.equals("late") ? () -> TENANT.set("other") : nothing, nothing);
+    try {
+      switch (way) {
+        case "rollback" -> sell("undone", nothing, () -> Integer.parseInt("sold out"));
+        case "uncommitted" -> jdbc.update("INSERT INTO sale VALUES ('undone')");
+        case "switch" -> {
+          TENANT.set("other");
+          sell("b", nothing, nothing);
+        }
+        case "user" -> jdbc.getDataSource().getConnection("ann", "").close();
+      }
+    } catch (Exception ignored) {}
+    return reading.execute(status -> jdbc.queryForList("SELECT id FROM sale ORDER BY id", String.class).toString());
+  }
+
+  public static void main(String[] given) {
+    arguments = given;
+    var context = SpringApplication.run(Tenants.class,
+        "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.");
+    System.out.println(context.getEnvironment().getProperty("local.server.port"));
+  }
+}
