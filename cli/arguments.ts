@@ -1,7 +1,7 @@
 /** Parses arguments and options of the command line. */
 
 import { InvalidArgumentError, Option } from "commander";
-import { millisecondsIn } from "../runtime/text/index.ts";
+import { bytesIn, millisecondsIn } from "../runtime/text/index.ts";
 
 const LARGEST_PORT = 65_535;
 
@@ -55,6 +55,15 @@ export function milliseconds(lowest: number, largest: number): (text: string) =>
     const value = millisecondsIn(text);
     if (value !== null && value >= lowest && value <= largest) return value;
     throw new InvalidArgumentError(`It must be a whole number from ${lowest} to ${largest}, or a duration like 5s.`);
+  };
+}
+
+/** Makes a parser of bytes, which may be written with a unit. */
+export function bytes(lowest: number, largest: number): (text: string) => number {
+  return (text) => {
+    const value = bytesIn(text);
+    if (value !== null && value >= lowest && value <= largest) return value;
+    throw new InvalidArgumentError(`It must be a whole number from ${lowest} to ${largest}, or a size like 8MB.`);
   };
 }
 

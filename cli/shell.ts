@@ -8,6 +8,7 @@ const stopSignals = ["SIGINT", "SIGTERM"] as const;
 const SIGNAL_EXIT = { SIGINT: 130, SIGTERM: 143 } as const;
 /** Signals that are passed on to a command which nemcon runs. Without a listener, SIGUSR1 would start Node's debugger. */
 const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2"] as const;
+const workerSignals = ["SIGTTIN", "SIGTTOU", "SIGWINCH"] as const;
 
 export class Shell {
   readonly output: Output;
@@ -46,6 +47,11 @@ export class Shell {
   onSignal(take: (name: (typeof passedSignals)[number]) => void): void {
     for (const name of passedSignals) this.signals.on(name, () => take(name));
     whenLeftByNpm(() => take("SIGTERM"));
+  }
+
+  /** Calls `take` for the signals by which servers such as gunicorn and Puma change their workers. Not for a terminal, which sends them too. */
+  onWorkerSignal(take: (name: NodeJS.Signals) => void): void {
+    for (const name of workerSignals) this.signals.on(name, () => take(name));
   }
 }
 

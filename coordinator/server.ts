@@ -58,7 +58,7 @@ const RECENT = 10_000;
 
 type CoordinatorParts = NodeParts & {
   readonly core: EmbeddedCoordinator;
-  readonly clientServices: Required<Omit<HttpServices, "partHosts">>;
+  readonly clientServices: Required<Omit<HttpServices, "partHosts" | "takePendingWork">>;
 };
 
 /** For `serveNodes` and `serveReplica`. @throws NemconError if the configuration is wrong */

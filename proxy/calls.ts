@@ -4,9 +4,10 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { refusal, type WholeResponse } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
-import { describeCall, FailedCall } from "../runtime/values/index.ts";
-import { contextOf, headersForCallee, NO_TRANSACTION } from "./headers.ts";
-import { HeldBodies, send, type Answer, type HeldRequest } from "./held.ts";
+import { ACCIDENT, describeCall, FailedCall } from "../runtime/values/index.ts";
+import { contextOf, headersForCallee, NO_TRANSACTION, UNPROXIED } from "./headers.ts";
+import { failureOfAnswer, HeldBodies, send, withFailure, type Answer, type HeldRequest } from "./held.ts";
+import type { ProxyOptions } from "./options.ts";
 import type { Run, Runs } from "./runs.ts";
 import { responseWithout, type Upstream } from "./upstream.ts";
 
@@ -17,6 +18,9 @@ const UNKNOWN_CONTEXT = refusal(
   "INVALID_REQUEST",
   `This call's context is not that of a recent request. ${ADVICE}`,
 );
+const PAST_PROXY =
+  "A request with a ticket has not come through this service's proxy, so its calls would commit alone. Let the caller's --call name the proxy's port, and not the application's.";
+const OF_UNPROXIED = withFailure(refusal(500, "INVALID_REQUEST", PAST_PROXY), `INVALID_REQUEST ${PAST_PROXY}`);
 const NOT_SENT = refusal(502, "NOT_ACTIVE", "The call was not sent, since its transaction has aborted.");
 
 export class Calls {
@@ -26,26 +30,30 @@ export class Calls {
   private readonly bodies: HeldBodies;
   private readonly log: Log;
 
-  constructor(participant: string, callee: Upstream, runs: Runs, timeoutMs: number, log: Log) {
+  constructor(participant: string, callee: Upstream, runs: Runs, options: ProxyOptions, log: Log) {
     this.participant = participant;
     this.callee = callee;
     this.runs = runs;
-    this.bodies = new HeldBodies(timeoutMs);
+    this.bodies = new HeldBodies(options);
     this.log = log;
   }
 
   async serve(call: IncomingMessage, response: ServerResponse): Promise<void> {
     const context = contextOf(call);
     if (context === undefined) return this.refuseStray(call, response, NO_CONTEXT);
+    if (context === UNPROXIED) {
+      this.log.error(`The call ${this.nameOf(call)} is refused. ${PAST_PROXY}`);
+      return send(response, OF_UNPROXIED);
+    }
     const run = this.runs.open.get(context);
     if (run !== undefined) {
       const answer = this.callWithin(run, call, response);
       run.calls.push(answer);
       return send(response, await answer);
     }
-    const isFree = context === NO_TRANSACTION || (await this.runs.hasCommitted(context));
-    if (isFree === null) this.refuseStray(call, response, UNKNOWN_CONTEXT);
-    else if (isFree) this.callee.stream(call, headersForCallee(call, this.callee.origin), response);
+    const mayPassWithoutTicket = context === NO_TRANSACTION || (await this.runs.hasCommitted(context));
+    if (mayPassWithoutTicket === null) this.refuseStray(call, response, UNKNOWN_CONTEXT);
+    else if (mayPassWithoutTicket) this.callee.stream(call, headersForCallee(call, this.callee.origin), response);
     else send(response, NOT_SENT);
   }
 
@@ -56,8 +64,11 @@ export class Calls {
   /** The call may belong to any open request, which may swallow the refusal. */
   private refuseStray(call: IncomingMessage, response: ServerResponse, refused: WholeResponse): void {
     const why = `The call ${this.nameOf(call)} had no known context.`;
-    this.log.error(`${why} It is refused, and all open requests abort. ${ADVICE}`);
-    for (const run of this.runs.open.values()) run.failure ??= new FailedCall(why);
+    this.log.error(`${why} It is refused, and all open requests run again. ${ADVICE}`);
+    for (const run of this.runs.open.values()) {
+      run.failure ??= new FailedCall(`${ACCIDENT} ${why}`);
+      run.hasMetStrayCall = true;
+    }
     send(response, refused);
   }
 
@@ -66,7 +77,7 @@ export class Calls {
     const givenUp = new AbortController();
     response.on("close", () => response.writableFinished || givenUp.abort());
     let isHeld = false;
-    const answer = await this.bodies.hold(call, (held) => {
+    const answer = await this.bodies.hold(response, (held) => {
       isHeld = true;
       return this.invite(run, held, givenUp);
     });
@@ -77,7 +88,7 @@ export class Calls {
   private async invite(run: Run, held: HeldRequest, cancel: AbortController): Promise<WholeResponse> {
     const { request } = held;
     const name = this.nameOf(request);
-    let told = NOT_SENT;
+    let response = NOT_SENT;
     const sendWith = async (ticket: string): Promise<void> => {
       const headers = run.withTicket(
         headersForCallee(request, this.callee.origin),
@@ -85,14 +96,14 @@ export class Calls {
         "traceparent" in request.headers,
       );
       const answer = await this.callee.exchange(name, held, headers, cancel.signal).catch((failure: FailedCall) => {
-        told = responseWithout(failure);
+        response = responseWithout(failure);
         throw failure;
       });
-      const { status, failure } = answer;
+      const { status, failure, rollback } = answer;
       const redirected = this.redirectedHere(answer, request);
-      told =
+      response =
         redirected ?? refusal(502, "NOT_ACTIVE", "The service redirects to another origin, so the transaction aborts.");
-      if (status >= 500 || failure !== undefined) throw FailedCall.answered(name, status, failure);
+      if (status >= 500 || failure !== undefined || rollback === "always") throw failureOfAnswer(name, answer);
       if (redirected === null)
         throw new FailedCall(`${name} redirects to another origin, where it would commit alone.`);
     };
@@ -102,7 +113,7 @@ export class Calls {
       cancel.abort();
       run.failure ??= new FailedCall(`${name} has failed${NemconError.is(thrown) ? `: ${thrown.message}` : "."}`);
     }
-    return told;
+    return response;
   }
 
   /** A client that follows a redirect has to come back to this port. @returns null: it would send the call elsewhere */

@@ -3,21 +3,28 @@
 import type { IncomingMessage } from "node:http";
 
 export type RawHeaders = string[];
+type Head = Pick<IncomingMessage, "headers" | "rawHeaders">;
 
 /** Node's own limit is below what browsers' cookies and applications' responses reach. */
 export const MAX_HEADER_BYTES = 64 * 1_024;
 
-const CONTEXT_HEADER = "Nemcon-Context";
+export const CONTEXT_HEADER = "Nemcon-Context";
 /** The context of a request without a transaction, and of a background job. */
 export const NO_TRANSACTION = "none";
+/** The context that a recipe gives the calls of a request whose ticket has not come through the proxy. */
+export const UNPROXIED = "unproxied";
+/** The proxy's name in the header Via. */
+export const PSEUDONYM = "nemcon";
 
 /** The headers of one connection, and nemcon's own. CGI reads Nemcon_Ticket as Nemcon-Ticket, so all such spellings count. */
 const NEVER_PASSED =
-  "connection|keep-alive|proxy-connection|http2-settings|te|trailer|upgrade|expect|nemcon[^a-z](?:ticket|context|call|failure)";
+  "connection|keep-alive|proxy-connection|http2-settings|te|trailer|upgrade|expect|nemcon[^a-z](?:ticket|context|call|failure|rollback)";
 const droppedWith = (names: string): RegExp => new RegExp(`^(?:${NEVER_PASSED}|${names})$`, "i");
 const OF_REQUEST = droppedWith("baggage|x-forwarded-for");
 const OF_CALL = droppedWith("baggage|host");
 const OF_RESPONSE = droppedWith("transfer-encoding");
+/** Without these a message would be read in another way, so the header Connection can't remove them. */
+const ALWAYS_KEPT: ReadonlySet<string> = new Set(["host", "content-length", "transfer-encoding"]);
 const DISPOSITION = /^content-disposition$/i;
 
 /** OpenTelemetry copies the header baggage from a request to its calls, so the context travels there too. */
@@ -39,8 +46,29 @@ export function inSendingOrder(headers: RawHeaders): RawHeaders {
   return [...headers.filter((_, at) => DISPOSITION.test(headers[at - (at % 2)] ?? "")), ...others];
 }
 
+/** A message's headers without those that its header Connection names (RFC 9110, 7.6.1). */
+function endToEnd({ headers, rawHeaders }: Head): RawHeaders {
+  const options = headers.connection?.toLowerCase().split(/\s*,\s*/) ?? [];
+  const named = options.filter((name) => name in headers && name !== "keep-alive" && !ALWAYS_KEPT.has(name));
+  if (named.length === 0) return rawHeaders;
+  return rawHeaders.filter((_, at) => !named.includes(rawHeaders[at - (at % 2)]?.toLowerCase() ?? ""));
+}
+
+/** The headers of a request for its next hop, with this one in Via and Max-Forwards (RFC 9110, 7.6.2 and 7.6.3). */
+function forwarded(request: IncomingMessage, dropped: RegExp): RawHeaders {
+  const headers = [...without(endToEnd(request), dropped), "Via", `${request.httpVersion} ${PSEUDONYM}`];
+  const left = forwardsLeft(request);
+  return left === null ? headers : [...without(headers, /^max-forwards$/i), "Max-Forwards", String(left - 1)];
+}
+
+/** @returns null: the request may be forwarded without a limit */
+export function forwardsLeft({ method, headers }: IncomingMessage): number | null {
+  const value = method === "OPTIONS" || method === "TRACE" ? String(headers["max-forwards"]) : "";
+  return /^\d+$/.test(value) ? Math.min(Number(value), Number.MAX_SAFE_INTEGER) : null;
+}
+
 export function headersForApplication(request: IncomingMessage, context: string): RawHeaders {
-  const headers = without(request.rawHeaders, OF_REQUEST);
+  const headers = forwarded(request, OF_REQUEST);
   const { host, "x-forwarded-for": earlier } = request.headers;
   // Without this header every client would look local to the application.
   const client = request.socket.remoteAddress ?? "unknown";
@@ -53,11 +81,21 @@ export function headersForApplication(request: IncomingMessage, context: string)
 
 export function headersForCallee(call: IncomingMessage, origin: URL): RawHeaders {
   const baggage = otherBaggage(call).join();
-  return ["Host", origin.host, ...without(call.rawHeaders, OF_CALL), ...(baggage === "" ? [] : ["baggage", baggage])];
+  return ["Host", origin.host, ...forwarded(call, OF_CALL), ...(baggage === "" ? [] : ["baggage", baggage])];
 }
 
-export function headersForClient(response: IncomingMessage): RawHeaders {
-  return without(response.rawHeaders, OF_RESPONSE);
+export function headersForClient(response: Head): RawHeaders {
+  return without(endToEnd(response), OF_RESPONSE);
+}
+
+/** Whether a context is that of a run, at this proxy or at another one. */
+export function isOfTransaction(context: string | undefined): boolean {
+  return context === UNPROXIED || /^[\da-f]{32}$/.test(context ?? "");
+}
+
+/** Whether the client sends its body only after a 100. Node has refused all other expectations. */
+export function expectsContinue({ headers, httpVersion }: IncomingMessage): boolean {
+  return headers.expect !== undefined && httpVersion === "1.1";
 }
 
 /** @returns undefined: the call names none */

@@ -1,9 +1,10 @@
 /** Requests and responses of a transaction, which stay in memory: a request may run again, and a response waits for the decision. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { HELD_BYTES, refusal, RETRY_SOON, type WholeResponse } from "../orm/request-rules.ts";
-import { FAILURE_HEADER } from "../runtime/values/index.ts";
-import { inSendingOrder } from "./headers.ts";
+import { refusal, RETRY_SOON, type WholeResponse } from "../orm/request-rules.ts";
+import { FailedCall, FAILURE_HEADER, ROLLBACK_HEADER } from "../runtime/values/index.ts";
+import { expectsContinue, inSendingOrder } from "./headers.ts";
+import type { ProxyOptions } from "./options.ts";
 
 export interface HeldRequest {
   readonly request: IncomingMessage;
@@ -13,30 +14,52 @@ export interface HeldRequest {
 export interface Answer extends WholeResponse {
   /** The header Nemcon-Failure, which is not among `headers`. */
   readonly failure?: string | undefined;
+  /** The header Nemcon-Rollback, which is not among them either. */
+  readonly rollback?: "always" | "after-call" | undefined;
 }
 
-/** The bodies that one port holds together. */
-const MOST_BYTES = 64 * HELD_BYTES;
+/** The bodies that one port holds together: 64 MiB, or eight of the largest. */
+const SHARED_BYTES = 64 * 2 ** 20;
+const SHARED_BODIES = 8;
+/** An upload may take any time, as long as so much of it arrives within each timeout. */
+const PROGRESS_BYTES = 8 * 1_024;
 const FAILURE_LENGTH = 300;
-const TOO_LARGE = refusal(413, "MESSAGE_TOO_LARGE", `A request in a transaction may have ${HELD_BYTES} bytes.`);
 const TOO_MANY = refusal(503, "OVERLOADED", "Too many requests are waiting. Try again later.", RETRY_SOON);
 const INCOMPLETE = refusal(408, "INVALID_REQUEST", "The request's body has not arrived in time.", [
   ["connection", "close"],
 ]);
 
+/** Whether the service has refused its request or failed, so that its response is still true after an abort. */
+export function isFailure({ status, rollback }: Answer): boolean {
+  return status >= 400 || rollback !== undefined;
+}
+
+/** @param name of the call */
+export function failureOfAnswer(name: string, { status, failure, rollback }: Answer): FailedCall {
+  return FailedCall.answered(name, status, failure ?? (rollback && `${ROLLBACK_HEADER}: ${rollback}`));
+}
+
 export class HeldBodies {
-  private readonly timeoutMs: number;
+  private readonly options: Pick<ProxyOptions, "timeoutMs" | "maxBytes">;
+  private readonly tooLarge: WholeResponse;
   private bytes = 0;
 
-  constructor(timeoutMs: number) {
-    this.timeoutMs = timeoutMs;
+  constructor(options: HeldBodies["options"]) {
+    this.options = options;
+    const message = `A request in a transaction may have ${options.maxBytes} bytes (--proxy-max-bytes).`;
+    this.tooLarge = refusal(413, "MESSAGE_TOO_LARGE", message);
   }
 
   /** Holds a request's body while `use` runs. @returns what that returns, or the response that refuses the body */
   async hold<Result>(
-    request: IncomingMessage,
+    response: ServerResponse,
     use: (held: HeldRequest) => Promise<Result>,
   ): Promise<Result | WholeResponse> {
+    const request = response.req;
+    if (expectsContinue(request)) {
+      if (Number(request.headers["content-length"]) > this.options.maxBytes) return this.tooLarge;
+      response.writeContinue();
+    }
     const body = await this.read(request);
     if ("status" in body) return body;
     try {
@@ -50,7 +73,8 @@ export class HeldBodies {
   private read(request: IncomingMessage): Promise<Buffer | WholeResponse> {
     const { promise, resolve } = Promise.withResolvers<Buffer | WholeResponse>();
     const chunks: Buffer[] = [];
-    let bytes = 0;
+    const { timeoutMs, maxBytes } = this.options;
+    let [bytes, bytesAtRefresh] = [0, 0];
     let refused: WholeResponse | null = null;
     const refuse = (response: WholeResponse): WholeResponse => {
       if (refused === null) this.bytes -= bytes;
@@ -59,14 +83,17 @@ export class HeldBodies {
       return refused;
     };
     const giveUp = (): void => resolve(refuse(INCOMPLETE));
-    const timer = setTimeout(giveUp, this.timeoutMs);
+    const timer = setTimeout(giveUp, timeoutMs);
     request.on("data", (chunk: Buffer) => {
       if (refused !== null) return;
       chunks.push(chunk);
       bytes += chunk.length;
       this.bytes += chunk.length;
-      if (bytes > HELD_BYTES) refuse(TOO_LARGE);
-      else if (this.bytes > MOST_BYTES) refuse(TOO_MANY);
+      if (bytes > maxBytes) refuse(this.tooLarge);
+      else if (this.bytes > Math.max(SHARED_BYTES, SHARED_BODIES * maxBytes)) refuse(TOO_MANY);
+      if (bytes - bytesAtRefresh < PROGRESS_BYTES) return;
+      bytesAtRefresh = bytes;
+      timer.refresh();
     });
     request.on("close", giveUp).on("end", () => {
       request.off("close", giveUp);

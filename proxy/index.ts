@@ -11,12 +11,13 @@ import { createServer, hostOf, listenExclusively, portOf } from "../runtime/net/
 import { binding, limitConnections } from "../runtime/port/index.ts";
 import { openSpans } from "../runtime/spans/index.ts";
 import { traceContextIn } from "../runtime/trace-context/index.ts";
-import { TICKET_HEADER, withoutTickets } from "../runtime/values/index.ts";
+import { TICKET_HEADER, withoutTickets, type PendingWork } from "../runtime/values/index.ts";
 import { ApplicationWatch } from "./application-watch.ts";
 import { AtomicRequests, type LoggedFailure, type RequestPorts } from "./atomic.ts";
 import { Calls } from "./calls.ts";
 import { headerOf, headersForApplication, MAX_HEADER_BYTES, NO_TRANSACTION } from "./headers.ts";
 import { HeldBodies, send, type HeldRequest } from "./held.ts";
+import { finalAnswerTo, PAST_CALL, WITHOUT_TICKET } from "./hops.ts";
 import { answerJoined } from "./joined.ts";
 import type { ProxyOptions } from "./options.ts";
 import { AtomicRoutes } from "./routes.ts";
@@ -60,7 +61,7 @@ export class ApplicationProxy {
   private readonly tunnels = new Set<Duplex>();
   private readonly requests = { plain: 0, atomic: 0, joined: 0 };
   /** Plain requests whose responses are open, and others whose transactions run, also if their clients have left. */
-  private inFlight = 0;
+  private readonly inFlight = new Set<object>();
   private drained: Promise<void> | null = null;
   private logged = { second: 0, counts: new Map<string, number>() };
 
@@ -70,23 +71,19 @@ export class ApplicationProxy {
     this.host = host;
     const onUnanswered: OnUnanswered = (request, { message }) =>
       this.noteFailure(request, { reason: "RESOURCE_FAILED", detail: message });
-    this.application = new Upstream(options.application, onUnanswered);
+    const upstream = { maxBytes: options.maxBytes, onUnanswered };
+    const cookieFor = (request: IncomingMessage): string | null => this.atomic.owners.cookieFor(request);
+    this.application = new Upstream(options.application, { ...upstream, cookieFor });
     this.watch = new ApplicationWatch(options.application);
-    this.routes = new AtomicRoutes(options.atomic);
-    this.bodies = new HeldBodies(options.timeoutMs);
+    this.routes = new AtomicRoutes(options.atomic, options.exceptions);
+    this.bodies = new HeldBodies(options);
     const runs = new Runs(this.application, participant, client);
     this.ports = { participant, client, runs, noteFailure: (held, failure) => this.noteFailure(held.request, failure) };
     this.atomic = new AtomicRequests(options, this.ports);
     this.front = this.serverFor((request, response) => this.serve(request, response));
     this.front.on("upgrade", (request, socket, head) => this.upgrade(request, socket, head));
     this.callees = options.callees.map((callee) => {
-      const calls = new Calls(
-        callee.participant,
-        new Upstream(callee.origin, onUnanswered),
-        runs,
-        options.timeoutMs,
-        log,
-      );
+      const calls = new Calls(callee.participant, new Upstream(callee.origin, upstream), runs, options, log);
       return { port: callee.port, calls, server: this.serverFor((call, response) => calls.serve(call, response)) };
     });
   }
@@ -120,10 +117,22 @@ export class ApplicationProxy {
     this.drained ??= (async () => {
       this.front.close();
       const untilMs = performance.now() + limitMs;
-      while (this.inFlight > 0 && performance.now() < untilMs) await sleep(IDLE_CHECK_MS);
+      while (this.inFlight.size > 0 && performance.now() < untilMs) await sleep(IDLE_CHECK_MS);
       this.front.closeIdleConnections();
     })();
     return this.drained;
+  }
+
+  /** Resolves when the requests that are now in flight are answered. Later ones are served as usual. */
+  async answerEarlierRequests(limitMs: number): Promise<void> {
+    const earlier = [...this.inFlight];
+    const untilMs = performance.now() + limitMs;
+    while (earlier.some((each) => this.inFlight.has(each)) && performance.now() < untilMs) await sleep(IDLE_CHECK_MS);
+  }
+
+  /** @returns false: the proxy has not begun the transaction of a request with this context */
+  takePendingWork(work: PendingWork, context: string): boolean {
+    return this.ports.runs.takePendingWork(work, context);
   }
 
   close(): void {
@@ -144,14 +153,18 @@ export class ApplicationProxy {
         response.destroy();
       }
     };
-    return createServer(SERVER_OPTIONS, (request, response) => void serve(request, response));
+    const listener = (request: IncomingMessage, response: ServerResponse): void => void serve(request, response);
+    // Without the second listener Node would answer each Expect by itself.
+    return createServer(SERVER_OPTIONS, listener).on("checkContinue", listener);
   }
 
   private serve(request: IncomingMessage, response: ServerResponse): Promise<void> | void {
+    const final = finalAnswerTo(request);
+    if (final === WITHOUT_TICKET) this.noteFailure(request, { reason: "INVALID_REQUEST", detail: PAST_CALL });
+    if (final !== null) return send(response, final);
     const ticket = headerOf(request, TICKET_HEADER);
     const isAtomic = ticket === undefined && this.routes.has(request.method ?? "", request.url ?? "");
-    this.inFlight += 1;
-    response.on("close", () => (this.inFlight -= 1));
+    this.inFlight.add(response.on("close", () => this.inFlight.delete(response)));
     if (this.drained !== null) response.shouldKeepAlive = false;
     if (isAtomic || ticket !== undefined) return this.serveHeld(request, response, ticket);
     this.requests.plain += 1;
@@ -165,10 +178,10 @@ export class ApplicationProxy {
   ): Promise<void> {
     const kind = ticket === undefined ? "atomic" : "joined";
     this.requests[kind] += 1;
-    this.inFlight += 1;
+    this.inFlight.add(request);
     const answer = await this.bodies
-      .hold(request, (held) => this.answerInSpan(`proxy.${kind}`, held, ticket))
-      .finally(() => (this.inFlight -= 1));
+      .hold(response, (held) => this.answerInSpan(`proxy.${kind}`, held, ticket))
+      .finally(() => this.inFlight.delete(request));
     if (this.drained !== null) response.shouldKeepAlive = false;
     send(response, answer);
   }
@@ -213,5 +226,5 @@ export class ApplicationProxy {
 
 function isWebSocket(request: IncomingMessage): boolean {
   const isPlain = request.method === "GET" && headerOf(request, TICKET_HEADER) === undefined;
-  return isPlain && headerOf(request, "upgrade")?.toLowerCase() === "websocket";
+  return isPlain && request.httpVersion === "1.1" && headerOf(request, "upgrade")?.toLowerCase() === "websocket";
 }

@@ -6,11 +6,11 @@
 import { TransactionAborted, type JoinedTransaction } from "../client/index.ts";
 import { BAD_TICKET, failureOfError, isUnknownTicket, responseTo, type WholeResponse } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { CALL_HEADER, progressIn } from "../runtime/values/index.ts";
+import { CALL_HEADER, progressIn, ROLLBACK_HEADER } from "../runtime/values/index.ts";
 import type { RequestPorts } from "./atomic.ts";
 import { headerOf } from "./headers.ts";
-import { withFailure, type HeldRequest } from "./held.ts";
-import { Run, type RunPlace } from "./runs.ts";
+import { isFailure, withFailure, type Answer, type HeldRequest } from "./held.ts";
+import { Run, type CallBudget } from "./runs.ts";
 import { responseWithout } from "./upstream.ts";
 
 const REFUSED: WholeResponse = {
@@ -24,22 +24,25 @@ export async function answerJoined(
   { client, participant, runs, noteFailure }: RequestPorts,
   held: HeldRequest,
   ticket: string,
-  trace: RunPlace["trace"],
+  trace: CallBudget["trace"],
 ): Promise<WholeResponse> {
   const { step, leftMs } = progressIn(headerOf(held.request, CALL_HEADER));
   const begun: Run[] = [];
-  const work = (transaction: JoinedTransaction): Promise<WholeResponse> => {
+  const work = (transaction: JoinedTransaction): Promise<Answer> => {
     if (transaction.participant !== participant)
       throw new NemconError(
         "TICKET_REFUSED",
         `The ticket is for ${transaction.participant}, and not for ${participant}.`,
       );
-    const run = new Run(transaction, { step, deadlineMs: performance.now() + leftMs, trace });
+    const run = new Run(transaction, { step, deadlineMs: performance.now() + leftMs, trace }, false);
     begun.push(run);
     return runs.deliver(run, held);
   };
   try {
-    return await client.join(ticket, work);
+    const answer = await client.join(ticket, work);
+    // A caller that aborts at a 4xx has to abort at an exception that is rendered as a success.
+    if (answer.rollback === undefined) return answer;
+    return { ...answer, headers: [...answer.headers, [ROLLBACK_HEADER, answer.rollback]] };
   } catch (thrown) {
     const [run] = begun;
     const failure = failureOfError(thrown);
@@ -47,7 +50,7 @@ export async function answerJoined(
     const detail = isAborted ? thrown.outcome.detail : failure.detail;
     if (failure.reason !== "CONFLICT") noteFailure(held, { ...failure, detail });
     if (run === undefined && isUnknownTicket(failure.reason)) return REFUSED;
-    const own = (run?.answer?.status ?? 0) >= 400 ? run?.answer : null;
+    const own = run?.answer && isFailure(run.answer) ? run.answer : null;
     // A 503 would tell the caller that a later try may succeed.
     const replaced = responseTo(isAborted && failure.reason === "NOT_ACTIVE" ? { ...failure, status: 500 } : failure);
     const response = own ?? (run?.unanswered ? responseWithout(run.unanswered) : replaced);

@@ -1,6 +1,7 @@
 /** Reads the flags of `sidecar --proxy` (docs/use/sidecar.md#transactions-by-a-proxy). */
 
 import { usage } from "../runtime/errors/index.ts";
+import { prefixOf } from "./routes.ts";
 
 export interface Callee {
   /** The loopback port that the application calls in place of `origin`. */
@@ -15,23 +16,38 @@ export interface ProxyOptions {
   readonly application: URL;
   /** Prefixes of paths. */
   readonly atomic: readonly string[];
+  /** Longer prefixes, whose requests are plain. */
+  readonly exceptions: readonly string[];
   readonly callees: readonly Callee[];
   /** The header, in lower case, whose value guards a stored response; null: responses are public. */
   readonly keyUser: string | null;
+  /** The header, in lower case, that tells tenants apart; null: there is one tenant. */
+  readonly keyTenant: string | null;
   readonly atOnce: number;
+  /** The longest body of a request, a response or a call in a transaction. */
+  readonly maxBytes: number;
   readonly timeoutMs: number;
 }
 
 export interface ProxyFlags {
   readonly proxy?: string;
   readonly atomic?: readonly string[];
+  readonly atomicExcept?: readonly string[];
+  readonly proxyMaxBytes?: number;
+  readonly keyTenant?: string;
   readonly call?: readonly string[];
   readonly keyUser?: string;
   readonly atomicAtOnce?: number;
   readonly atomicTimeoutMs?: number;
 }
 
-export const proxyDefaults = { keyUser: "Authorization", atOnce: 4, timeoutMs: 10_000 };
+export const proxyDefaults = {
+  keyUser: "Authorization",
+  keyTenant: "Host",
+  atOnce: 4,
+  timeoutMs: 10_000,
+  maxBytes: 2 ** 20,
+};
 
 const ADDRESS = /^(?:\[[\da-f:.]+\]|[\w.-]+):[1-9]\d*$/i;
 
@@ -39,14 +55,19 @@ const ADDRESS = /^(?:\[[\da-f:.]+\]|[\w.-]+):[1-9]\d*$/i;
 export function readProxy({
   proxy,
   atomic = [],
+  atomicExcept = [],
+  proxyMaxBytes,
   call = [],
   keyUser,
+  keyTenant,
   atomicAtOnce,
   atomicTimeoutMs,
 }: ProxyFlags): ProxyOptions | null {
-  if (atomic.length === 0 && (keyUser ?? atomicAtOnce ?? atomicTimeoutMs) !== undefined)
-    throw usage("--atomic-at-once, --atomic-timeout-ms and --key-user need --atomic.");
-  if (proxy === undefined && atomic.length + call.length > 0) throw usage("--atomic and --call need --proxy.");
+  if (atomic.length === 0 && (keyUser ?? keyTenant ?? atomicAtOnce ?? atomicTimeoutMs) !== undefined)
+    throw usage("--atomic-at-once, --atomic-timeout-ms, --key-user and --key-tenant need --atomic.");
+  if (proxy === undefined && (atomic.length + call.length > 0 || proxyMaxBytes !== undefined))
+    throw usage("--atomic, --call and --proxy-max-bytes need --proxy.");
+  const exceptions = atomicExcept.map((each) => checkException(each, atomic));
   if (proxy === undefined) return null;
   const addresses = proxy.split("=");
   const [listen = "", application = ""] = addresses;
@@ -56,18 +77,27 @@ export function readProxy({
   return {
     listen,
     application: new URL(`http://${application}`),
-    atomic: atomic.map(checkPrefix),
+    atomic: atomic.map((each) => checkPrefix("--atomic", each)),
+    exceptions,
     callees: readCallees(call),
-    keyUser: readKeyUser(keyUser ?? proxyDefaults.keyUser),
+    keyUser: readHeader("--key-user", keyUser ?? proxyDefaults.keyUser, "X-Api-Key"),
+    keyTenant: readHeader("--key-tenant", keyTenant ?? proxyDefaults.keyTenant, "X-Forwarded-Host"),
+    maxBytes: proxyMaxBytes ?? proxyDefaults.maxBytes,
     atOnce: atomicAtOnce ?? proxyDefaults.atOnce,
     timeoutMs: atomicTimeoutMs ?? proxyDefaults.timeoutMs,
   };
 }
 
 /** A pattern would match nothing, and its requests would commit alone. */
-function checkPrefix(prefix: string): string {
+function checkPrefix(flag: string, prefix: string): string {
   if (/^\/[^*?#{}<>\s,]*$/.test(prefix) && !prefix.includes("/:")) return prefix;
-  throw usage(`--atomic takes the beginning of a path, such as /orders, and no pattern or list: "${prefix}" is none.`);
+  throw usage(`${flag} takes the beginning of a path, such as /orders, and no pattern or list: "${prefix}" is none.`);
+}
+
+function checkException(exception: string, atomic: readonly string[]): string {
+  const own = prefixOf(checkPrefix("--atomic-except", exception));
+  if (atomic.map(prefixOf).some((prefix) => own.startsWith(prefix) && own !== prefix)) return exception;
+  throw usage(`--atomic-except ${exception} excepts nothing, since no --atomic has a shorter prefix of it.`);
 }
 
 /** No message repeats an origin, since it may contain a password. */
@@ -86,7 +116,7 @@ function readCallees(written: readonly string[]): Callee[] {
   });
 }
 
-function readKeyUser(header: string): string | null {
-  if (!/^[\w-]+$/.test(header)) throw usage("--key-user takes the name of one header, such as Cookie, or none.");
+function readHeader(flag: string, header: string, example: string): string | null {
+  if (!/^[\w-]+$/.test(header)) throw usage(`${flag} takes the name of one header, such as ${example}, or none.`);
   return header === "none" ? null : header.toLowerCase();
 }

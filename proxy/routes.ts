@@ -6,10 +6,11 @@ import { takesKey } from "../orm/request-rules.ts";
 
 export class AtomicRoutes {
   private readonly prefixes: readonly string[];
+  private readonly exceptions: readonly string[];
 
-  constructor(prefixes: readonly string[]) {
-    // Frameworks send /orders to the handler of /orders/.
-    this.prefixes = prefixes.map((prefix) => normalized(unescape(prefix)).replace(/\/$/, ""));
+  constructor(prefixes: readonly string[], exceptions: readonly string[] = []) {
+    this.prefixes = prefixes.map(prefixOf);
+    this.exceptions = exceptions.map(prefixOf);
   }
 
   /** All methods but the safe ones count alike, since a form's field can override POST. */
@@ -18,8 +19,19 @@ export class AtomicRoutes {
     const path = unescape(target.replace(/^[a-z][\w+.-]*:\/\/[^/?]*/i, "").replace(/\?.*/s, ""));
     // Servers differ in whether they resolve dot segments, and some take the first segment after // for a host.
     const spellings = [withSlashes(path), normalized(path), normalized(path.replace(/^\/\/+[^/]*/, ""))];
-    return this.prefixes.some((prefix) => spellings.some((spelling) => spelling.startsWith(prefix)));
+    return this.prefixes.some((prefix) => spellings.some((spelling) => this.matches(spelling, prefix)));
   }
+
+  /** An exception covers whole segments, and holds only against shorter prefixes. */
+  private matches(path: string, prefix: string): boolean {
+    const excepts = (each: string): boolean => each.length > prefix.length && `${path}/`.startsWith(`${each}/`);
+    return path.startsWith(prefix) && !this.exceptions.some(excepts);
+  }
+}
+
+/** Frameworks send /orders to the handler of /orders/. */
+export function prefixOf(written: string): string {
+  return normalized(unescape(written)).replace(/\/$/, "");
 }
 
 /** Servlet containers ignore what follows a semicolon in each segment. */

@@ -4,20 +4,30 @@
  */
 
 import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, JoinedTransaction } from "../client/index.ts";
 import { decisionAtCoordinator } from "../orm/request-rules.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
-import { CALL_HEADER, callHeader, FailedCall, TICKET_HEADER } from "../runtime/values/index.ts";
+import {
+  CALL_HEADER,
+  callHeader,
+  FailedCall,
+  TICKET_HEADER,
+  type PendingWork,
+  type ResponseFate,
+} from "../runtime/values/index.ts";
 import { headersForApplication, without, type RawHeaders } from "./headers.ts";
-import type { Answer, HeldRequest } from "./held.ts";
+import { failureOfAnswer, isFailure, type Answer, type HeldRequest } from "./held.ts";
 import type { Upstream } from "./upstream.ts";
 
 /** How long a call after the response still finds its transaction. */
 const KEPT_MS = 60_000;
+/** How long a client's response waits for the application's work on it. */
+const PENDING_MS = 5_000;
 const OF_TRACE = /^trace(?:parent|state)$/i;
 
-/** What the runs of one request share. */
-export interface RunPlace {
+/** What the runs of one request share, and pass on to their calls. */
+export interface CallBudget {
   /** The step of the request within its transaction, as in the header Nemcon-Call. */
   readonly step: number;
   /** On the clock of `performance.now()`. */
@@ -36,16 +46,33 @@ export class Run {
   answer: Answer | null = null;
   /** Why there is no answer; null: there is one, or nothing was sent. */
   unanswered: FailedCall | null = null;
-  private readonly place: RunPlace;
+  /** Whether a call without a context has arrived while it was open. */
+  hasMetStrayCall = false;
+  /** Whether this proxy has begun its transaction, and so knows what becomes of its response. */
+  readonly isOwn: boolean;
+  /** The application's work that waits for the fate of the response, such as saving a session. */
+  readonly pending: PendingWork[] = [];
+  private readonly budget: CallBudget;
 
-  constructor(transaction: Run["transaction"], place: RunPlace) {
+  constructor(transaction: Run["transaction"], budget: CallBudget, isOwn: boolean) {
     this.transaction = transaction;
-    this.place = place;
+    this.budget = budget;
+    this.isOwn = isOwn;
+  }
+
+  /** Waits for the pending work, since a rerun or the client's next request reads what that work stores. */
+  async settle(fate: ResponseFate): Promise<void> {
+    const pending = this.pending.splice(0);
+    if (pending.length === 0) return;
+    for (const work of pending) work.tell(fate);
+    const limit = new AbortController();
+    const done = Promise.all(pending.map((work) => work.done)).then(() => limit.abort());
+    await Promise.race([done, sleep(PENDING_MS, undefined, { signal: limit.signal }).catch(() => undefined)]);
   }
 
   /** @param isTraced whether the headers have a trace context that is to stay */
   withTicket(headers: RawHeaders, ticket: string, isTraced: boolean): RawHeaders {
-    const { step, deadlineMs, trace } = this.place;
+    const { step, deadlineMs, trace } = this.budget;
     const progress = callHeader({
       step: step + this.calls.length,
       leftMs: Math.max(0, deadlineMs - performance.now()),
@@ -61,7 +88,10 @@ export class Runs {
   /** By context: the runs that the application has not answered yet. */
   readonly open = new Map<string, Run>();
   /** The transactions of recent runs, by context and the oldest first. */
-  private readonly ended = new Map<string, { readonly transaction: string; readonly atMs: number }>();
+  private readonly ended = new Map<
+    string,
+    { readonly transaction: string; readonly isOwn: boolean; readonly atMs: number }
+  >();
   private readonly application: Upstream;
   private readonly participant: string;
   private readonly client: Client;
@@ -83,10 +113,11 @@ export class Runs {
     const work = async (ticket: string): Promise<Answer> => {
       const answer = await this.exchange(run, held, ticket, cancel.signal);
       await Promise.all(run.calls);
-      const { status, failure } = answer;
-      // A handler's own rollback does not reach the services that it has called, so its status has to.
-      if (failure !== undefined || status >= (run.calls.length > 0 ? 400 : 500) || isRefusal(status))
-        throw run.failure ?? FailedCall.answered("The application", status, failure);
+      const { status, failure, rollback } = answer;
+      // A handler's own rollback does not reach the services that it has called, so its response has to.
+      const isUndone = rollback === "always" || (run.calls.length > 0 && isFailure(answer));
+      if (failure !== undefined || status >= 500 || isUndone || isRefusal(status))
+        throw run.failure ?? failureOfAnswer("The application", answer);
       if (run.failure !== null) throw run.failure;
       return answer;
     };
@@ -96,6 +127,17 @@ export class Runs {
       cancel.abort();
       throw thrown;
     }
+  }
+
+  /** @returns false: this proxy has not begun the transaction of a run with this context */
+  takePendingWork(work: PendingWork, context: string): boolean {
+    const run = this.open.get(context);
+    if ((run ?? this.ended.get(context))?.isOwn !== true) return false;
+    work.accept();
+    // The application tells of its work before it answers, so a run that has ended was given up.
+    if (run === undefined) work.tell("discarded");
+    else run.pending.push(work);
+    return true;
   }
 
   /** Waits for the decision of a run that has ended. @returns null: no such run is known @throws NemconError */
@@ -118,13 +160,13 @@ export class Runs {
     }
   }
 
-  private end({ context, transaction }: Run): void {
+  private end({ context, transaction, isOwn }: Run): void {
     const nowMs = performance.now();
     this.open.delete(context);
     for (const [oldest, { atMs }] of this.ended) {
       if (nowMs - atMs < KEPT_MS) break;
       this.ended.delete(oldest);
     }
-    this.ended.set(context, { transaction: transaction.id, atMs: nowMs });
+    this.ended.set(context, { transaction: transaction.id, isOwn, atMs: nowMs });
   }
 }

@@ -3,20 +3,38 @@
 import type * as http from "node:http";
 import type { Agent, ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
-import { HELD_BYTES, refusal, RETRY_SOON, takesKey, type WholeResponse } from "../orm/request-rules.ts";
+import { refusal, RETRY_SOON, takesKey, type WholeResponse } from "../orm/request-rules.ts";
 import { sharedLookup } from "../runtime/dns/index.ts";
-import { FailedCall, FAILURE_HEADER } from "../runtime/values/index.ts";
+import { ACCIDENT, FailedCall, FAILURE_HEADER, ROLLBACK_HEADER } from "../runtime/values/index.ts";
 import { noteStreamed } from "./buffers.ts";
-import { headerOf, headersForClient, inSendingOrder, MAX_HEADER_BYTES, without, type RawHeaders } from "./headers.ts";
+import {
+  expectsContinue,
+  headerOf,
+  headersForClient,
+  inSendingOrder,
+  MAX_HEADER_BYTES,
+  without,
+  type RawHeaders,
+} from "./headers.ts";
 import { send, type Answer, type HeldRequest } from "./held.ts";
 
 /** An idle connection is closed before common servers close it, which they do after two seconds or more. */
 const IDLE_MS = 1_000;
 const FRAMING = /^(?:content-length|transfer-encoding)$/i;
 const UNASKED_UPGRADE = { code: "UNASKED_UPGRADE" };
+/** Some servers ignore the header Expect, and some clients would wait for ever. So the proxy sends the 100 after this time. */
+const CONTINUE_MS = 500;
 
 /** Hears of a request without a ticket that the proxy has answered in its server's place. */
 export type OnUnanswered = (request: IncomingMessage, failure: FailedCall) => void;
+
+export interface UpstreamOptions {
+  /** The longest body of a held response. */
+  readonly maxBytes: number;
+  readonly onUnanswered: OnUnanswered;
+  /** @returns a cookie that goes with those of a response; null: none */
+  readonly cookieFor?: (request: IncomingMessage) => string | null;
+}
 
 /** A held response is longer than the limit. */
 export class LongResponse extends FailedCall {}
@@ -26,28 +44,33 @@ export class Upstream {
   private readonly request: typeof http.request;
   private readonly agent: Agent;
   private readonly address: { readonly host: string; readonly port: string };
-  private readonly onUnanswered: OnUnanswered;
+  private readonly options: UpstreamOptions;
 
-  constructor(origin: URL, onUnanswered: OnUnanswered) {
+  constructor(origin: URL, options: UpstreamOptions) {
     const module = process.getBuiltinModule(origin.protocol === "https:" ? "node:https" : "node:http") as typeof http;
     this.origin = origin;
-    this.onUnanswered = onUnanswered;
+    this.options = options;
     this.request = module.request;
-    this.agent = new module.Agent({ keepAlive: true, timeout: IDLE_MS, lookup: sharedLookup });
+    this.agent = new module.Agent({ keepAlive: true, timeout: IDLE_MS });
     this.address = { host: origin.hostname.replaceAll(/[[\]]/g, ""), port: origin.port };
   }
 
-  /** Passes a request and its response on as they come. */
-  stream(request: IncomingMessage, headers: RawHeaders, response: ServerResponse): void {
+  /** Passes a request and its response on as they come. @param isRetry it takes a new connection, and so is the last try */
+  stream(request: IncomingMessage, given: RawHeaders, response: ServerResponse, isRetry = false): void {
+    const headers = [...given];
     const { "content-length": length = "0", "transfer-encoding": encoding } = request.headers;
     const hasBody = length !== "0" || encoding !== undefined;
     // Node would send the missing body in chunks, which many servers of PHP and Python refuse.
     if (!hasBody && takesKey(request.method ?? "") && !("content-length" in request.headers))
       headers.push("Content-Length", "0");
-    const onward = this.open(request, headers);
+    const waitsForContinue = hasBody && expectsContinue(request);
+    if (waitsForContinue) headers.push("Expect", "100-continue");
+    const onward = this.open(request, headers, isRetry ? { agent: false } : {});
+    if (waitsForContinue) passContinue(onward, response);
+    onward.on("information", (interim) => passInterim(interim, response));
     const refuse = (error: unknown): void => {
       const failure = FailedCall.unanswered(`The service at ${this.origin.host}`, error);
-      this.onUnanswered(request, failure);
+      this.options.onUnanswered(request, failure);
       send(response, responseWithout(failure));
     };
     onward.on("upgrade", (_, far) => {
@@ -56,7 +79,7 @@ export class Upstream {
     });
     onward.on("response", (answer) => {
       try {
-        passHead(answer, response);
+        passHead(answer, this.headersFor(request, answer), response);
       } catch (thrown) {
         // Node parses some heads that it does not send, such as one with a status below 100.
         response.statusMessage = "";
@@ -71,7 +94,7 @@ export class Upstream {
     onward.on("error", (error) => {
       if (response.headersSent || response.destroyed) return;
       if (isStale(onward, error) && !hasBody && !takesKey(request.method ?? ""))
-        this.stream(request, headers, response);
+        this.stream(request, given, response, true);
       else refuse(error);
     });
     response.on("close", () => {
@@ -86,8 +109,6 @@ export class Upstream {
   /** Passes a WebSocket on. No byte of the client passes before the 101, or it would be a request that nobody has checked. */
   tunnel(request: IncomingMessage, headers: RawHeaders, near: Duplex, head: Buffer): void {
     const onward = this.open(request, [...without(headers, FRAMING), "Connection", "Upgrade", "Upgrade", "websocket"]);
-    const headOf = ({ statusCode, statusMessage }: IncomingMessage, all: RawHeaders): string =>
-      `HTTP/1.1 ${statusCode} ${statusMessage}\r\n${all.map((each, at) => (at % 2 === 0 ? `${each}: ` : `${each}\r\n`)).join("")}\r\n`;
     near.on("error", () => near.destroy()).on("close", () => onward.destroy());
     onward.on("error", () => near.end("HTTP/1.1 502 Bad Gateway\r\nConnection: close\r\n\r\n"));
     onward.on("response", (answer) => {
@@ -106,32 +127,39 @@ export class Upstream {
   }
 
   /**
-   * Sends a request that has a ticket, and holds its response.
+   * Sends a request that has a ticket, and holds its response. A ticket is never sent twice: a closed connection does not
+   * tell whether the server has read the request, and has called other services for it.
    *
    * @param name of the call, for errors @throws FailedCall
    */
   exchange(name: string, held: HeldRequest, headers: RawHeaders, signal: AbortSignal): Promise<Answer> {
     const { request, body } = held;
+    const { maxBytes } = this.options;
     const length = body.length > 0 || takesKey(request.method ?? "") ? ["Content-Length", String(body.length)] : [];
     return new Promise((resolve, reject) => {
-      const onward = this.open(request, [...without(headers, FRAMING), ...length], signal);
+      const onward = this.open(request, [...without(headers, FRAMING), ...length], { signal });
       const fail = (error: Error): void => reject(FailedCall.unanswered(name, error));
-      // A ticket joins once, so its second use can only abort.
-      const onError = (error: Error): void =>
-        isStale(onward, error) ? resolve(this.exchange(name, held, headers, signal)) : fail(error);
+      const onError = (error: Error): void => {
+        const failure = FailedCall.unanswered(name, error);
+        reject(isStale(onward, error) ? new FailedCall(`${ACCIDENT} ${failure.message}`, { cause: error }) : failure);
+      };
       onward.on("error", onError).end(body);
       onward.on("response", (answer) => {
         // Bytes after a whole response, such as the body that some servers give a 204, only end the connection.
         onward.off("error", onError).on("error", (error) => answer.complete || fail(error));
         const chunks: Buffer[] = [];
         let bytes = 0;
-        answer.on("error", fail).on("end", () => resolve(answerOf(answer, Buffer.concat(chunks))));
+        answer
+          .on("error", fail)
+          .on("end", () => resolve(answerOf(answer, this.headersFor(request, answer), Buffer.concat(chunks))));
         answer.on("data", (chunk: Buffer) => {
           bytes += chunk.length;
           chunks.push(chunk);
-          if (bytes <= HELD_BYTES) return;
+          if (bytes <= maxBytes) return;
           reject(
-            new LongResponse(`${name} answered with more than ${HELD_BYTES} bytes, which a transaction can't hold.`),
+            new LongResponse(
+              `${name} answered with more than ${maxBytes} bytes, which a transaction can't hold (--proxy-max-bytes).`,
+            ),
           );
           answer.destroy();
         });
@@ -143,7 +171,16 @@ export class Upstream {
     this.agent.destroy();
   }
 
-  private open({ method, url: path }: IncomingMessage, headers: RawHeaders, signal?: AbortSignal): ClientRequest {
+  private headersFor(request: IncomingMessage, answer: IncomingMessage): RawHeaders {
+    const cookie = "set-cookie" in answer.headers ? (this.options.cookieFor?.(request) ?? null) : null;
+    return cookie === null ? headersForClient(answer) : [...headersForClient(answer), "Set-Cookie", cookie];
+  }
+
+  private open(
+    { method, url: path }: IncomingMessage,
+    headers: RawHeaders,
+    more: Pick<http.RequestOptions, "agent" | "signal"> = {},
+  ): ClientRequest {
     const { host, port } = this.address;
     return this.request({
       host,
@@ -152,8 +189,9 @@ export class Upstream {
       path,
       headers: inSendingOrder(headers),
       agent: this.agent,
-      signal,
+      lookup: sharedLookup,
       maxHeaderSize: MAX_HEADER_BYTES,
+      ...more,
     });
   }
 }
@@ -161,29 +199,52 @@ export class Upstream {
 /** What a client gets in place of a response that has not come, or can't be held. */
 export function responseWithout(failure: FailedCall): WholeResponse {
   if (failure instanceof LongResponse)
-    return refusal(
-      502,
-      "MESSAGE_TOO_LARGE",
-      `The service's response has more than ${HELD_BYTES} bytes, so nothing was committed.`,
-    );
+    return refusal(502, "MESSAGE_TOO_LARGE", "The service's response is too long to hold, so nothing was committed.");
   if (failure.isUnavailable)
     return refusal(503, "RESOURCE_FAILED", "The service is down. Try again later.", RETRY_SOON);
   return refusal(502, "RESOURCE_FAILED", "The service gave no answer.");
 }
 
-/** Whether the server has closed a kept connection just as the request was sent on it. */
+/** Whether the server may have closed a kept connection just as the request was sent on it. Its worker may also have died. */
 function isStale(onward: ClientRequest, { code }: NodeJS.ErrnoException): boolean {
   return onward.reusedSocket && (code === "ECONNRESET" || code === "EPIPE");
 }
 
-function passHead(answer: IncomingMessage, response: ServerResponse): void {
-  response.writeHead(answer.statusCode ?? 502, answer.statusMessage, inSendingOrder(headersForClient(answer)));
+function headOf(
+  { statusCode, statusMessage }: Partial<http.InformationEvent> | IncomingMessage,
+  headers: RawHeaders,
+): string {
+  const lines = headers.map((each, at) => (at % 2 === 0 ? `${each}: ` : `${each}\r\n`));
+  return `HTTP/1.1 ${statusCode} ${statusMessage}\r\n${lines.join("")}\r\n`;
+}
+
+/** The server decides whether the client sends its body (RFC 9110, 10.1.1). */
+function passContinue(onward: ClientRequest, response: ServerResponse): void {
+  const proceed = (): void => {
+    clearTimeout(timer);
+    onward.off("continue", proceed);
+    if (!response.headersSent) response.writeContinue();
+  };
+  const timer = setTimeout(proceed, CONTINUE_MS);
+  onward.on("continue", proceed).on("close", () => clearTimeout(timer));
+}
+
+/** Passes on a response such as 103, which HTTP/1.0 does not have (RFC 9110, 15.2). A pipelined request has no socket yet. */
+function passInterim(interim: http.InformationEvent, response: ServerResponse): void {
+  if (interim.statusCode === 100 || response.req.httpVersion !== "1.1" || response.headersSent) return;
+  response.socket?.write(headOf(interim, headersForClient(interim)), "latin1");
+}
+
+function passHead(answer: IncomingMessage, headers: RawHeaders, response: ServerResponse): void {
+  response.writeHead(answer.statusCode ?? 502, answer.statusMessage, inSendingOrder(headers));
   // The first event of a stream may be a long time coming. `flushHeaders` would encode the headers' bytes as UTF-8.
   if (!("content-length" in answer.headers) && answer.readableLength === 0) response.write("", "latin1");
 }
 
-function answerOf(answer: IncomingMessage, body: Buffer): Answer {
-  const raw = headersForClient(answer);
+function answerOf(answer: IncomingMessage, raw: RawHeaders, body: Buffer): Answer {
   const headers = raw.flatMap((name, at) => (at % 2 === 0 ? [[name.toLowerCase(), raw[at + 1] ?? ""] as const] : []));
-  return { status: answer.statusCode ?? 502, headers, body, failure: headerOf(answer, FAILURE_HEADER) };
+  const said = headerOf(answer, ROLLBACK_HEADER);
+  // A value that is not known must not commit.
+  const rollback = said === undefined || said === "after-call" ? said : "always";
+  return { status: answer.statusCode ?? 502, headers, body, failure: headerOf(answer, FAILURE_HEADER), rollback };
 }

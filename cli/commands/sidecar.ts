@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { isUrl, splitAddress } from "../../runtime/values/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { proxyDefaults, readProxy, type ProxyFlags } from "../../proxy/options.ts";
-import { milliseconds, requestsAtOnce } from "../arguments.ts";
+import { bytes, milliseconds, requestsAtOnce } from "../arguments.ts";
 import { configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { readSubscriptions } from "../sidecar/subscription.ts";
@@ -51,6 +51,16 @@ export function define(command: Command, shell: Shell): void {
       repeated,
     )
     .option(
+      "--atomic-except <prefix>",
+      "with --atomic: pass the requests below this longer path on without a transaction, such as uploads; may be repeated",
+      repeated,
+    )
+    .option(
+      "--proxy-max-bytes <bytes>",
+      `the longest body of a request, a response or a call in a transaction, such as 8MB (default: ${proxyDefaults.maxBytes})`,
+      bytes(1, 2 ** 30),
+    )
+    .option(
       "--call <port=participant@origin>",
       "with --proxy: pass the application's calls at this loopback port to a service, which joins their transaction; may be repeated",
       repeated,
@@ -68,6 +78,10 @@ export function define(command: Command, shell: Shell): void {
     .option(
       "--key-user <header>",
       `the header that says whose Idempotency-Key it is, or none if responses are public (default: ${proxyDefaults.keyUser})`,
+    )
+    .option(
+      "--key-tenant <header>",
+      `the header that tells tenants' keys apart, or none if several host names lead to one tenant (default: ${proxyDefaults.keyTenant})`,
     );
   withConfigOptions(command, "participant", usual).action(async (words: string[]) => {
     const { local, subscribe = [], subscribeAtOnce: atOnce } = command.opts<OwnOptions>();

@@ -35,9 +35,9 @@ const UNLOGGED_MS = 3_000;
 export class Subscriptions {
   private readonly options: SubscriptionsOptions;
   private readonly routes: readonly { readonly source: Source; readonly target: Target }[];
-  private readonly stopped = new AbortController();
+  private stopped = new AbortController();
   /** Aborted when a stop has waited long enough for the requests that are under way. */
-  private readonly cut = new AbortController();
+  private cut = new AbortController();
   private running: Promise<unknown> = Promise.resolve();
 
   /** Connects to nothing yet. @throws NemconError USAGE */
@@ -47,7 +47,9 @@ export class Subscriptions {
     this.routes = subscriptions.map(({ url, ...source }) => ({ source, target: openTarget(url, { source, access }) }));
   }
 
+  /** May be called again after a stop. */
   start(): void {
+    [this.stopped, this.cut] = [new AbortController(), new AbortController()];
     const { coordinators, security } = this.options;
     const client = new ConnectedClient(coordinators, {}, { dial: grpcDial(security), time: systemTime });
     const relays = this.routes.map(({ source, target }) => this.relay(client, source, target));
@@ -56,9 +58,15 @@ export class Subscriptions {
 
   /** Resolves when no request to the application is under way, and the consumers' positions are stored. */
   async stop(limitMs: number): Promise<void> {
-    this.stopped.abort();
+    const { stopped, cut } = this;
+    stopped.abort();
     await Promise.race([this.running, sleep(limitMs, undefined, { ref: false })]);
-    this.cut.abort();
+    cut.abort();
+  }
+
+  /** Resolves when a stop has ended all deliveries. */
+  async ended(): Promise<void> {
+    await this.running;
   }
 
   /** Outwaits every failure but the application's own refusal of all events. */

@@ -2,6 +2,7 @@
 
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
+import { constants } from "node:os";
 import { basename } from "node:path";
 
 export interface ProcessEntry {
@@ -40,6 +41,14 @@ function linesOfProc(): string[] {
       return [[pid, ...stateParentGroup, ...program].join(" ")];
     }),
   );
+}
+
+/** Whether a process has a handler for a signal. Only Linux tells that. */
+export function catches({ pid }: ProcessEntry, signal: NodeJS.Signals): boolean {
+  const [mask = "0"] = orEmpty(
+    () => /^SigCgt:\s*(\w+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.slice(1) ?? [],
+  );
+  return (BigInt(`0x${mask}`) >> BigInt(constants.signals[signal] - 1)) % 2n === 1n;
 }
 
 /** A process may end while it is read, and /proc may not be mounted. */

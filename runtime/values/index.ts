@@ -30,6 +30,7 @@ export { inNameOrder } from "./name-order.ts";
 export * from "./expected-settings.ts";
 export * from "./native.ts";
 export * from "./parts.ts";
+export type { PendingWork, ResponseFate, TakePendingWork } from "./pending-work.ts";
 export { isList } from "./notes.ts";
 export { afterTransaction, firstPage } from "./pages.ts";
 export * from "./sqlite-value.ts";

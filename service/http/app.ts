@@ -4,7 +4,7 @@ import type { RequestListener } from "node:http";
 import type { Hono } from "hono";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { METRICS_TYPE } from "../../runtime/metrics/index.ts";
-import type { PartHosts } from "../../runtime/values/index.ts";
+import type { PartHosts, TakePendingWork } from "../../runtime/values/index.ts";
 import type { Json, MemberService, MessageService, TransactionService } from "../index.ts";
 import { clusterRoutes } from "./cluster.ts";
 import { consoleRoutes, type ConsoleService } from "./console.ts";
@@ -18,6 +18,7 @@ import { methodsOf, openApi } from "./openapi.ts";
 import type { ServedAt } from "./origins.ts";
 import { pageRoutes } from "./page.ts";
 import { partRoutes } from "./parts.ts";
+import { pendingWorkRoutes } from "./pending-work.ts";
 import { problemOf } from "./problem.ts";
 import { eventRoutes, transactionRoutes } from "./transactions.ts";
 
@@ -30,6 +31,8 @@ export interface HttpServices {
   readonly console?: ConsoleService;
   /** Absent: the process has no participant that takes parts. */
   readonly partHosts?: PartHosts | undefined;
+  /** Absent: the process is no sidecar. */
+  readonly takePendingWork?: TakePendingWork;
 }
 
 export interface HttpOptions {
@@ -102,6 +105,7 @@ export function appOf({
     });
   app.route("/v1/transactions", transactionRoutes(services.transactions));
   app.route("/v1/parts", partRoutes(services.transactions, services.partHosts));
+  app.route("/v1/pending-work", pendingWorkRoutes(services.takePendingWork));
   app.route("/v1/messages", messageRoutes(services.messages, stopping));
   app.route("/v1", clusterRoutes(services.transactions, services.members));
   app.route("/v1/events", eventRoutes(services.transactions, stopping));

@@ -78,6 +78,7 @@ export const rightsOfRoutes: Readonly<Record<string, readonly Right[]>> = {
   "POST /v1/transactions/:id/abort": submit,
   "POST /v1/parts": submit,
   "POST /v1/parts/:id/:participant": submit,
+  "POST /v1/pending-work": submit,
   "GET /v1/messages": read,
   // Messages are given to a consumer, and others don't get them meanwhile.
   "GET /v1/messages/:topic": submit,

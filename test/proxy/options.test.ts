@@ -25,6 +25,12 @@ test.each<[ProxyFlags, string]>([
   ),
   [{ proxy, call: ["1=a@http://a", "1=b@http://b"] }, "twice"],
   [{ proxy, atomic: ["/"], keyUser: "a,b" }, "one header"],
+  [{ proxy, atomic: ["/"], keyTenant: "a,b" }, "one header"],
+  [{ proxy, keyTenant: "none" }, "need --atomic"],
+  [{ proxyMaxBytes: 1 }, "need --proxy"],
+  [{ proxy, atomic: ["/"], atomicExcept: ["/a/*"] }, "no pattern"],
+  [{ proxy, atomic: ["/a", "/b/c"], atomicExcept: ["/b"] }, "excepts nothing"],
+  [{ proxy, atomic: ["/a"], atomicExcept: ["/a/"] }, "excepts nothing"],
 ])("%j is refused", (flags, why) => {
   expect(() => readProxy(flags)).toThrow(why);
 });
@@ -62,4 +68,15 @@ test.each([
 
 test.each(["/", "/order", "/a/orders", "/a?next=/../orders", "http://orders/", "/%"])("%s is not atomic", (target) => {
   expect([routes.has("POST", target), new AtomicRoutes(["/"]).has("POST", target)]).toEqual([false, true]);
+});
+
+test.each([
+  ["/admin", false],
+  ["/admin/photos?a=b", false],
+  ["/administrators", true],
+  ["/admin/orders/1", true],
+  ["/admin/../orders", true],
+  ["//admin/orders", true],
+])("with an exception, %s is atomic: %s", (target, isAtomic) => {
+  expect(new AtomicRoutes(["/", "/admin/orders"], ["/admin/"]).has("POST", target)).toBe(isAtomic);
 });

@@ -205,6 +205,8 @@ async function routes(nemcon: Recorder, { coordinator }: Cluster): Promise<void>
     await nemcon.http("POST /v1/parts", `${url}/parts`, {});
     await nemcon.http("POST /v1/parts/{id}/{participant}", `${url}/parts/none/bank-a`, { rows: "" });
   }
+  // Only a sidecar takes it, so its refusal is recorded.
+  if (described.includes("/v1/pending-work")) await nemcon.http("POST /v1/pending-work", `${url}/pending-work`, {});
   if (described.includes("/v1/cluster")) await consoleRoutes(nemcon, `${url}/cluster`, await open());
 }
 

@@ -2,10 +2,11 @@
 
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { request as send, type ClientRequest, type IncomingMessage } from "node:http";
+import { request as send, type ClientRequest, type IncomingMessage, type ServerResponse } from "node:http";
 import { connect as dial } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
 import { Collector } from "../../support/collector.ts";
@@ -51,6 +52,19 @@ const raw = (bytes: string): Promise<string> => {
   return text(socket);
 };
 
+/** A request whose headers `fetch` would change. */
+const exchange = async (port: number, headers: Record<string, string>) => {
+  const request = send(`${at(port)}/orders`, { method: "POST", headers }).end(order);
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  return { status: response.statusCode, headers: response.headers, body: await text(response) };
+};
+
+const refusing = (rollback: string, status = 302) => ({
+  status,
+  headers: { "Nemcon-Rollback": rollback, Location: "/cart" },
+  body: "sold out",
+});
+
 const DOWNLOAD = 'Content-Length: 2\r\nContent-Disposition: attachment; filename="日本.pdf"\r\n\r\nhi';
 
 beforeAll(async () => {
@@ -71,7 +85,10 @@ beforeAll(async () => {
   group.add(places.bank, {
     database: fileOf("bank"),
     callees: {},
-    args: ["--atomic", "/", "--key-user", "none", "--atomic-at-once", "1", "--atomic-timeout-ms", "1500"],
+    args: [
+      ["--atomic", "/", "--atomic-except", "/uploads", "--proxy-max-bytes", "3MB"],
+      ["--key-user", "Cookie", "--key-tenant", "none", "--atomic-at-once", "1", "--atomic-timeout-ms", "1500"],
+    ].flat(),
   });
   await Promise.all(group.all.map((each) => each.start()));
 });
@@ -84,7 +101,10 @@ afterAll(async () => {
 
 beforeEach(() => {
   order = randomUUID();
-  for (const each of applications) each.seen.length = 0;
+  for (const each of applications) {
+    each.seen.length = 0;
+    each.plain = (_, response) => response.end("plain");
+  }
   shop.handler = saveAndCall("stock");
   stock.handler = saveAndCall("bank");
   bank.handler = ({ save }) => save();
@@ -173,6 +193,115 @@ describe("an atomic request", () => {
     expect([await result(post()), delivered()]).toEqual([[201, EVERYWHERE], 3]);
   });
 
+  test.each<[string, number, boolean, number[]]>([
+    ["always", 302, true, NOWHERE],
+    ["always", 200, false, NOWHERE],
+    ["of a later release", 200, false, NOWHERE],
+    ["after-call", 302, true, NOWHERE],
+    ["after-call", 200, false, [1, 0, 0]],
+  ])(
+    "keeps its response with Nemcon-Rollback: %s and a %i; it has called: %s",
+    async (rollback, status, calls, kept) => {
+      shop.handler = async ({ save, call }) => (save(), calls && (await call("stock")), refusing(rollback, status));
+      const response = await post();
+      expect([response.status, await response.text(), response.headers.has("nemcon-rollback"), counts()]).toEqual([
+        status,
+        "sold out",
+        false,
+        kept,
+      ]);
+    },
+  );
+
+  test.each(["stock", "bank"])("gets the response of %s that has rolled back, and can't commit", async (callee) => {
+    stock.handler = bank.handler = ({ save }) => (save(), refusing("always", 200));
+    const seen: string[] = [];
+    shop.handler = async ({ save, call }) => {
+      save();
+      seen.push(await (await call(callee)).text());
+      return seen.length === 1 ? 201 : refusing("always");
+    };
+    expect([await result(post()), await result(post()), seen]).toEqual([
+      [500, NOWHERE],
+      [302, NOWHERE],
+      ["sold out", "sold out"],
+    ]);
+  });
+
+  test.each([
+    [1, 201, EVERYWHERE],
+    [9, 502, NOWHERE],
+  ])("never repeats a ticket if a kept connection closes %i times after a call", async (deaths, status, kept) => {
+    shop.handler = async (visit) => {
+      await saveAndCall("stock")(visit);
+      if (delivered() > deaths) return 201;
+      // It leaves a kept connection for the next run.
+      await fetch(FRONT);
+      return { raw: "" };
+    };
+    await fetch(FRONT);
+    expect(await result(post())).toEqual([status, kept]);
+    const tickets = shop.seen.flatMap(({ headers }) => headers["nemcon-ticket"] ?? []);
+    expect([tickets.length, new Set(tickets).size]).toEqual(deaths === 1 ? [2, 2] : [4, 4]);
+  });
+
+  test("runs again if a stray call has aborted it", async () => {
+    const stray = randomUUID();
+    stock.handler = async (visit) => {
+      if (stock.seen.length === 1) await fetch(at(places.shop.calls["bank"]), { method: "POST", body: stray });
+      return saveAndCall("bank")(visit);
+    };
+    expect([await result(post()), delivered(), counts(stray)]).toEqual([[201, EVERYWHERE], 2, NOWHERE]);
+  });
+
+  test("is refused a call that would commit alone, past --call or past its own proxy", async () => {
+    const failures: unknown[] = [];
+    shop.handler = async ({ request, call }) => {
+      const headers = { "Nemcon-Context": String(request.headers["nemcon-context"]) };
+      const responses = [
+        await fetch(`${at(places.stock.front)}/other`, { method: "POST", headers }),
+        await call("bank", { headers: { "Nemcon-Context": "unproxied" } }),
+        await fetch(at(places.stock.front), { headers }),
+      ];
+      failures.push(...responses.map((each) => [each.status, each.headers.get("nemcon-failure")]));
+    };
+    expect([(await post()).status, delivered(), stock.seen.length, bank.seen.length]).toEqual([201, 1, 1, 0]);
+    expect(failures).toEqual([
+      [500, expect.stringMatching(/^INVALID_REQUEST .*--call port/)],
+      [500, expect.stringMatching(/^INVALID_REQUEST .*the proxy's port/)],
+      [200, null],
+    ]);
+  });
+
+  test("tells its application the fate of each response, and waits for its work before a rerun or the answer", async () => {
+    const events: string[] = [];
+    const declare = async (port: number, { headers }: IncomingMessage) => {
+      const body = JSON.stringify({ context: headers["nemcon-context"] });
+      const init = { method: "POST", headers: { "Content-Type": "application/json" }, body };
+      const response = await fetch(`${at(port)}/v1/pending-work`, init);
+      if (!response.ok) return void events.push(`${response.status}`);
+      const reader = response.body!.getReader();
+      void reader.read().then(async ({ value }) => {
+        // A proxy that did not wait would get ahead of these round trips.
+        for (const _ of [1, 2, 3, 4, 5]) await fetch(FRONT);
+        events.push(Buffer.from(value!).toString().trim());
+        await reader.cancel();
+      });
+    };
+    const replies = [{ status: 500, headers: { "Nemcon-Failure": "CONFLICT" } }, 201, refusing("always"), 201];
+    shop.handler = async ({ request, call }) => {
+      events.push("run");
+      await declare(places.shop.local, request);
+      if (replies.length === 1) await call("stock");
+      return replies.shift();
+    };
+    stock.handler = ({ request }) => declare(places.stock.local, request).then(() => 503);
+    for (const _ of [1, 2, 3]) events.push(`answer ${(await post()).status}`);
+    expect(events.join(", ")).toBe(
+      "run, discarded, run, committed, answer 201, run, aborted, answer 302, run, 409, discarded, answer 503",
+    );
+  });
+
   test("aborts if its application gives a call up", async () => {
     const [patience, ended] = [new AbortController(), Promise.withResolvers<void>()];
     stock.handler = ({ save }) => (save(), patience.abort(), ended.promise);
@@ -246,6 +375,31 @@ describe("an atomic request", () => {
     expect([await statusAt(8 * MIB), await statusAt(MIB + 1), delivered(), await statusAt(MIB)]).toEqual([
       413, 413, 0, 204,
     ]);
+  });
+
+  test("has the limit of --proxy-max-bytes, no limit of time while it uploads, and routes that are excepted", async () => {
+    bank.handler = ({ order: body }) => ({ status: 200, body });
+    const put = (path: string, body: RequestInit["body"]) =>
+      fetch(at(places.bank.front) + path, { method: "PUT", body, duplex: "half" } as RequestInit);
+    const sizes = async (path: string, body: RequestInit["body"]) => {
+      const response = await put(path, body);
+      return response.ok ? (await response.text()).length : response.status;
+    };
+    // It takes longer than the request's timeout.
+    const slowly = async function* () {
+      for (let chunk = 0; chunk < 20; chunk += 1) yield await sleep(100, Buffer.alloc(10_000));
+    };
+    expect([
+      await sizes("/", "x".repeat(2.5 * MIB)),
+      await sizes("/", "x".repeat(4 * MIB)),
+      await sizes("/", slowly() as never),
+      await sizes("/uploads/1", "x"),
+    ]).toEqual([2.5 * MIB, 413, 200_000, "plain".length]);
+  });
+
+  test("is refused before its body is sent, if it expects a 100 and is too long", async () => {
+    const head = `POST /orders HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: ${2 * MIB}\r\n\r\n`;
+    expect(await raw(head)).toMatch(/^HTTP\/1.1 413 [^]*--proxy-max-bytes/);
   });
 
   test.each([
@@ -322,8 +476,40 @@ describe("an Idempotency-Key", () => {
     ]);
     expect(await result(post(keyed(), { body: "other" }))).toEqual([422, EVERYWHERE]);
     expect(await result(post({ "Idempotency-Key": order }))).toEqual([401, EVERYWHERE]);
+    expect((await post({ "Idempotency-Key": order })).headers.has("www-authenticate")).toBe(true);
     await expect.poll(() => sidecar.said).toMatch(/needs the header authorization.*--key-user/);
     expect(await result(post(keyed("bob")))).toEqual([201, [2, 2, 2]]);
+  });
+
+  test("takes effect once for each host name, whichever port or address a retry has", async () => {
+    shop.handler = ({ save, request }) => (save(), { status: 201, body: request.headers.host! });
+    const hosts = ["a.example", "b.example", "B.example.:8080", "a.example", "c.example", "10.0.0.2:80"];
+    const bodies = [];
+    for (const host of hosts) bodies.push((await exchange(places.shop.front, { ...keyed(), Host: host })).body);
+    expect([bodies.map((body) => body[0]).join(""), counts()]).toEqual(["abbaca", [3, 0, 0]]);
+  });
+
+  test("that is stored without a tenant, as by an earlier release, is found under every host name", async () => {
+    await post(keyed());
+    const repeat = await exchange(places.shop.front, { ...keyed(), Host: "a.example" });
+    expect([repeat.headers["idempotent-replayed"], counts()]).toEqual(["true", EVERYWHERE]);
+  });
+
+  test("with --key-user Cookie belongs to a browser whose cookies are renewed, under any host with --key-tenant none", async () => {
+    bank.plain = ({ url }, response) => response.writeHead(200, url === "/" ? { "Set-Cookie": "s=1" } : {}).end();
+    const cookiesFrom = async (path: string, cookie = "") =>
+      (await fetch(at(places.bank.front) + path, { headers: { cookie } })).headers.getSetCookie();
+    const [ann, bob] = [await cookiesFrom("/"), await cookiesFrom("/")].map((all) => all[1]!.split(";")[0]!);
+    expect([await cookiesFrom("/logo.png"), await cookiesFrom("/", ann)]).toEqual([[], ["s=1"]]);
+    const replays = [];
+    for (const [host, Cookie] of [`s=1; ${ann}`, `${ann}; s=2`, `s=2; ${bob}`, "s=3", "s=3"].entries()) {
+      const { headers } = await exchange(places.bank.front, { "Idempotency-Key": order, Cookie, Host: `h${host}` });
+      replays.push("idempotent-replayed" in headers);
+    }
+    expect([replays, counts()]).toEqual([
+      [false, true, false, false, true],
+      [0, 0, 3],
+    ]);
   });
 
   test.each([
@@ -378,6 +564,14 @@ describe("a ticket", () => {
     expect(await result(response)).toEqual([500, NOWHERE]);
   });
 
+  test("of a library's fetch aborts at an exception that is rendered as a success", async () => {
+    const client = connect(group.coordinator.address, { defaultTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    shop.handler = ({ save }) => (save(), refusing("after-call", 200));
+    const outcome = await client.transact((tx) => tx.on("shop").fetch(FRONT, { method: "POST", body: order }));
+    expect([outcome.kind, counts()]).toEqual(["aborted", NOWHERE]);
+  });
+
   test("of a library's caller joins, unless it is for another participant", async () => {
     const client = connect(group.coordinator.address, { defaultTimeoutMs: 60_000 });
     onTestFinished(() => client.close());
@@ -393,6 +587,65 @@ describe("a ticket", () => {
 });
 
 describe("a plain request", () => {
+  test("loses the headers that Connection names, in both directions, but not its framing", async () => {
+    shop.plain = (request, response) => request.pipe(response.writeHead(200, { Connection: "X-B", "X-B": "1" }));
+    const head = "PUT / HTTP/1.1\r\nHost: h\r\nX-A: 1\r\nConnection: close, x-a , Content-Length, host";
+    const answer = await raw(`${head}\r\nContent-Length: 5\r\n\r\nhello`);
+    expect([answer.includes("hello"), /x-b/i.test(answer)]).toEqual([true, false]);
+    expect([shop.seen[0]?.headers["x-a"], shop.seen[0]?.headers.host]).toEqual([undefined, "h"]);
+  });
+
+  test("ends in a loop, and at Max-Forwards", async () => {
+    shop.plain = ({ headers }, response) => response.end(`left ${headers["max-forwards"]}`);
+    const ask = (head: string) => raw(`${head}\r\n\r\n`).then((answer) => answer.replace(/^\S+ (\d+)[^]*\n/, "$1 "));
+    expect([
+      await ask("OPTIONS / HTTP/1.0\r\nMax-Forwards: 2"),
+      await ask("OPTIONS / HTTP/1.0\r\nMax-Forwards: 0"),
+      await ask("GET / HTTP/1.0\r\nMax-Forwards: 0"),
+      await ask(`GET / HTTP/1.0\r\nVia: ${Array(16).fill("1.1 nemcon").join(", ")}`),
+    ]).toEqual(["200 left 1", "204 ", "200 left 0", expect.stringMatching(/^502 .*loop/)]);
+  });
+
+  test("gets its application's early hints, unless it is of HTTP/1.0", async () => {
+    shop.plain = (_, response) => response.writeEarlyHints({ link: "</a.css>; rel=preload" }, () => response.end());
+    expect([
+      await raw("GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n"),
+      await raw("GET / HTTP/1.0\r\n\r\n"),
+    ]).toEqual([
+      expect.stringMatching(/^HTTP\/1.1 103 Early Hints\r\nLink: <\/a.css>; rel=preload\r\n\r\nHTTP\/1.1 200/),
+      expect.stringMatching(/^HTTP\/1.1 200/),
+    ]);
+  });
+
+  test("that expects a 100 gets its application's refusal, or a 100 also if the application sends none", async () => {
+    const upload = async (answer: (request: IncomingMessage, response: ServerResponse) => void) => {
+      shop.server.once("checkContinue", answer);
+      const request = send(FRONT, { method: "PUT", headers: { Expect: "100-continue", "Content-Length": 2 } });
+      let continues = 0;
+      request.on("continue", () => ((continues += 1), request.end("hi"))).on("error", () => undefined);
+      const [response] = (await once(request, "response")) as [IncomingMessage];
+      return [continues, response.statusCode, await text(response)];
+    };
+    expect([
+      await upload((_, response) => response.writeHead(401).end("who")),
+      await upload((request, response) => (response.writeContinue(), request.pipe(response))),
+      await upload((request, response) => request.pipe(response)),
+    ]).toEqual([
+      [expect.toBeOneOf([0, 1]), 401, "who"],
+      [1, 200, "hi"],
+      [1, 200, "hi"],
+    ]);
+  });
+
+  test("arrives twice at most if it makes its application drop each connection", async () => {
+    const waiting: ServerResponse[] = [];
+    shop.plain = (_, response) => waiting.push(response) === 4 && waiting.map((each) => each.end());
+    await Promise.all([1, 2, 3, 4].map(() => fetch(FRONT)));
+    shop.plain = ({ socket }) => socket.destroy();
+    expect((await fetch(FRONT)).status).toBe(502);
+    expect(shop.seen.length - 4).toBeLessThanOrEqual(2);
+  });
+
   test("keeps its host and its headers, and loses those of nemcon in every spelling", async () => {
     const own =
       "Nemcon_Ticket: t\r\nnemcon.context: c\r\nNemcon-Context: c\r\nbaggage: nemcon=c\r\nX-Forwarded-For: 10.0.0.1";
@@ -401,7 +654,7 @@ describe("a plain request", () => {
     );
     expect([shop.seen[0]?.url, shop.seen[0]?.rawHeaders.join(" ")]).toEqual([
       "/other?a=%2f",
-      "Host shop.example X-A 1 X-A 2 X-Forwarded-For 10.0.0.1, 127.0.0.1 Nemcon-Context none baggage nemcon=none Content-Length 0 Connection keep-alive",
+      "Host shop.example X-A 1 X-A 2 Via 1.1 nemcon X-Forwarded-For 10.0.0.1, 127.0.0.1 Nemcon-Context none baggage nemcon=none Content-Length 0 Connection keep-alive",
     ]);
   });
 
