@@ -490,6 +490,8 @@ final class NemconSql
 /** A request's work in the transaction, on the default connection. The first failure ends all of it. */
 final class NemconPart
 {
+    private const WRITE_TURN_TIMEOUT_S = 5;
+
     private ?NemconSession $session = null;
     private ?NemconFailure $failure = null;
     /** `open`, then `prepared` or `aborted`, and at last what the sidecar has said. */
@@ -582,6 +584,22 @@ final class NemconPart
             rescue(fn () => Nemcon::outside(fn () => $listener($answer, $this->hasFailed)));
         }
         $this->answer->close();
+    }
+
+    /** Repeats writes that the abort has undone. Laravel's stores would swallow the refusal of SQLite's guards. */
+    public function writeAgain(Closure $writes): void
+    {
+        if ($this->db->getDriverName() !== 'sqlite') {
+            $writes();
+            return;
+        }
+        $deadline = microtime(true) + self::WRITE_TURN_TIMEOUT_S;
+        while (!$this->db->transaction(fn () => $this->writeUnlessHeld($writes))) {
+            if (microtime(true) > $deadline) {
+                throw new RuntimeException('nemcon: A transaction in doubt has kept out a session or a rate limit.');
+            }
+            usleep(5_000);
+        }
     }
 
     /** Whether the writes of a connection, or of a cache, are in the request's transaction. */
@@ -685,6 +703,17 @@ final class NemconPart
         } catch (Throwable $error) {
             $this->fail($error);
         }
+    }
+
+    private function writeUnlessHeld(Closure $writes): bool
+    {
+        // This write changes nothing, and takes the file's lock.
+        $this->db->statement('DELETE FROM nemcon_meta WHERE 0');
+        if ($this->db->select('SELECT 1 FROM nemcon_held LIMIT 1')) {
+            return false;
+        }
+        $writes();
+        return true;
     }
 
     private function isIndependent(Connection $db): bool
@@ -1155,15 +1184,26 @@ final class NemconSessionHandler implements SessionHandlerInterface, ExistenceAw
     private function save(string $answer, bool $hasFailed): void
     {
         [$changes, $this->changes, $this->awaitsAnswer] = [$this->changes, [], false];
-        $isDue = $answer === 'aborted' || ($answer === 'committed' && !$this->isJoined);
         try {
-            foreach ($isDue && !$hasFailed ? $changes : [] as $id => $data) {
-                // The abort may have undone the row that the store remembers.
-                $this->setExists(false);
-                $data === null ? $this->handler->destroy($id) : $this->handler->write($id, $data);
+            if ($hasFailed || $answer === 'discarded') {
+                return;
+            }
+            if (!$this->isJoined) {
+                $this->apply($changes);
+            } elseif ($answer === 'aborted') {
+                $this->part->writeAgain(fn () => $this->apply($changes));
             }
         } finally {
             array_map(fn (Lock $lock) => $lock->release(), $this->locks);
+        }
+    }
+
+    private function apply(array $changes): void
+    {
+        foreach ($changes as $id => $data) {
+            // The abort may have undone the row that the store remembers.
+            $this->setExists(false);
+            $data === null ? $this->handler->destroy($id) : $this->handler->write($id, $data);
         }
     }
 }
@@ -1220,12 +1260,14 @@ final class NemconRateLimiter extends RateLimiter
 
     private function keepAfterAbort(Closure $count): mixed
     {
-        if ($this->isCounting || !Nemcon::$part?->includes($this->cache)) {
+        $part = Nemcon::$part;
+        if ($this->isCounting || !$part?->includes($this->cache)) {
             return $count();
         }
+        $repeat = fn () => $part->writeAgain($count);
         // Only the first request of a chain learns of a rerun. Any other counts each of its runs.
-        if (!Nemcon::$part->onAnswer(fn (string $answer) => $answer === 'aborted' && $count()) && env('NEMCON_URL')) {
-            Nemcon::onAbort($count);
+        if (!$part->onAnswer(fn (string $answer) => $answer === 'aborted' && $repeat()) && env('NEMCON_URL')) {
+            Nemcon::onAbort($repeat);
         }
         $this->isCounting = true;
         try {

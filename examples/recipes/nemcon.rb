@@ -501,11 +501,32 @@ module Nemcon
   # The request reads its changed rows out and rolls back, and the sidecar commits them with the decision.
   class SqlitePart < Part
     FOREIGN_KEYS_SPELLINGS = { 0 => %w[off false no 0], 1 => %w[on true yes 1] }.freeze
+    WRITE_TURN_TIMEOUT_S = 5
 
     # SQLite's only level is serializable.
     def check_isolation(_level) = nil
 
+    # Repeats writes that the abort has undone, as soon as no prepared transaction's guards would refuse them.
+    def write_again(&writes)
+      deadline = Time.now + WRITE_TURN_TIMEOUT_S
+      until ActiveRecord::Base.connection_pool.with_connection { write_unless_held(_1, &writes) }
+        raise "A transaction in doubt has kept out a session." if Time.now > deadline
+
+        sleep 0.005
+      end
+    end
+
     private
+
+    def write_unless_held(db)
+      db.transaction do
+        # This write changes nothing, and takes the file's lock.
+        db.execute("DELETE FROM nemcon_meta WHERE 0")
+        is_free = db.uncached { db.select_value("SELECT 1 FROM nemcon_held LIMIT 1") }.nil?
+        yield if is_free
+        is_free
+      end
+    end
 
     def take_turn = @script = Sidecar.ask("/v1/parts", @ticket, "{}")
     def join = query(@script["first"])
@@ -547,6 +568,9 @@ module Nemcon
 
       refuse("The isolation level #{level} has to be the connection's default.")
     end
+
+    # The writes wait for the locks of the aborted transaction by themselves.
+    def write_again = yield
 
     private
 
@@ -718,8 +742,14 @@ module Nemcon
     private
 
     def save(answer)
-      return unless answer == "aborted" || (answer == "committed" && !is_joined)
+      if is_joined
+        @part.write_again { apply } if answer == "aborted"
+      elsif answer != "discarded"
+        apply
+      end
+    end
 
+    def apply
       @changes.each do |id, change|
         # Some stores take the id from the request, and not from their argument.
         @request.session_options[:id] = id

@@ -34,7 +34,7 @@
  * | DENY                              | Rails: throws `:warden`, which a middleware answers by a redirect    |
  * | HOOK, JOBS step                   | Rails from 7.2: `after_all_transactions_commit`, `perform_all_later` |
  * | RETRY, UNIQUE, TERMINATING step   | Laravel: in three attempts, a unique job, or after the response      |
- * | HANDLED step                      | Laravel: after the middleware, before the response                   |
+ * | HANDLED step                      | after the recipe's middleware, before the response                   |
  * | APPEND TEXT                       | Laravel: adds to the response's body after the middleware            |
  * | TERMINABLE step                   | Laravel's shop: in a route's terminable middleware                   |
  *

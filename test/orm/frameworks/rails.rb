@@ -61,6 +61,16 @@ class Gatekeeper
   end
 end
 
+# Runs steps after the recipe's middleware, and before the response.
+class Handled
+  def initialize(app) = @app = app
+
+  def call(env)
+    steps = env["handled"] = []
+    @app.call(env).tap { Steps.new(steps.each, []).run_all }
+  end
+end
+
 class Shop < Rails::Application
   config.load_defaults Rails::VERSION::STRING.to_f
   config.root = Dir.pwd
@@ -74,6 +84,7 @@ class Shop < Rails::Application
   config.active_job.queue_adapter = :async
   config.active_record.migration_error = false
   config.middleware.use Gatekeeper
+  config.middleware.insert_before ActionDispatch::ShowExceptions, Handled
   config.cache_store = :file_store, "cache"
   stores = { "server" => :cache_store, "database" => DatabaseStore, "cookie" => :cookie_store }
   config.session_store stores.fetch(ENV.fetch("SESSIONS", "server")), key: "shop"
@@ -214,6 +225,7 @@ class Steps
     when "REFUSE" then refuse(rest)
     when "REJECT" then raise Rejection, rest
     when "ESCAPE" then raise Escape
+    when "HANDLED" then @request.env["handled"] << rest
     when "DENY" then throw :warden
     when "EMPTY" then @request.session.delete(:cart)
     when "RENEW" then renew_session
@@ -374,6 +386,7 @@ Shop.routes.draw do
   match "/*path" => "steps#listed", via: :all
 end
 
+at_exit { Rails.logger.error("The application ends.") }
 server = Puma::Server.new(Shop, Puma::Events.try(:strings), { min_threads: 16, max_threads: 16 })
 puts server.add_tcp_listener("127.0.0.1", ARGV.fetch(1).to_i).addr[1]
 $stdout.flush
