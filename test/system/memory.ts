@@ -11,3 +11,12 @@ export function memoryMib(pid: number): number {
       : execFileSync("ps", ["-o", "rss=", "-p", String(pid)], { encoding: "utf8" });
   return Math.round(Number(kib) / 102.4) / 10;
 }
+
+/** What this process keeps in its heap and its buffers. It must run with `--expose-gc`. */
+export function liveBytes(): number {
+  // The memory of dead buffers is freed beside the program, and the second collection waits for that.
+  globalThis.gc!();
+  globalThis.gc!();
+  const { heapUsed, arrayBuffers } = process.memoryUsage();
+  return heapUsed + arrayBuffers;
+}

@@ -8,6 +8,7 @@ import { Connected } from "../../../client/connection/endpoint.ts";
 import { connect, type Outcome, type SubmitOptions, type Transaction } from "../../../client/index.ts";
 import { randomFor } from "../../../lab/random.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { liveBytes } from "../memory.ts";
 
 export interface ClientOptions {
   readonly address: string;
@@ -17,8 +18,7 @@ export interface ClientOptions {
 
 export interface ClientSample {
   readonly kind: "sample";
-  /** After a collection, with the memory of buffers. */
-  readonly heapBytes: number;
+  readonly liveBytes: number;
 }
 
 export interface ClientReport {
@@ -171,9 +171,7 @@ async function sendOne(order: number): Promise<void> {
 }
 
 function sample(): ClientSample {
-  globalThis.gc?.();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
-  return { kind: "sample", heapBytes: heapUsed + arrayBuffers };
+  return { kind: "sample", liveBytes: liveBytes() };
 }
 
 async function work(): Promise<void> {

@@ -4,6 +4,7 @@
  */
 
 import { Cluster, participants } from "../../integration/client/cluster.ts";
+import { liveBytes } from "../memory.ts";
 
 export interface ServerOptions {
   /** How many ids a block has. */
@@ -11,8 +12,7 @@ export interface ServerOptions {
 }
 
 export interface ServerSample {
-  /** After a collection, with the memory of buffers. */
-  readonly heapBytes: number;
+  readonly liveBytes: number;
   /** The ids that were given out, and that may still begin a transaction. */
   readonly unusedIds: number;
   /** The transactions that are open, or hold a place in admission. */
@@ -35,10 +35,8 @@ coordinator.openBlock = (_count, caller) => {
 };
 
 function sample(): ServerSample {
-  globalThis.gc?.();
-  const { heapUsed, arrayBuffers } = process.memoryUsage();
   return {
-    heapBytes: heapUsed + arrayBuffers,
+    liveBytes: liveBytes(),
     unusedIds: blocks.reduce((sum, block) => sum + coordinator.unusedIn(block), 0),
     underway: coordinator.runner.underway,
   };

@@ -16,6 +16,7 @@ const { requests, blockIds } = byTier({
   soak: { requests: 200_000, blockIds: 1_024 },
 });
 const MIB = 2 ** 20;
+/** In the soak, 26 bytes for each request would exceed the client's bound, and 105 that of the servers. */
 const GROWTH_MIB = { client: 2, servers: 8 };
 
 function start(script: string, options: ClientOptions | ServerOptions) {
@@ -40,9 +41,11 @@ async function end(child: ChildProcess): Promise<void> {
   await once(child, "exit");
 }
 
-/** From the sample after three fifths of the run to the last one. */
-function growthMib(samples: readonly { readonly heapBytes: number }[]): number {
-  return (samples.at(-1)!.heapBytes - samples[5]!.heapBytes) / MIB;
+/** From the middle of the run to its end. A leak raises the least of three samples, while a full journal comes and goes. */
+function growthMib(samples: readonly { readonly liveBytes: number }[]): number {
+  const leastFrom = (first: number): number =>
+    Math.min(...samples.slice(first, first + 3).map((each) => each.liveBytes));
+  return (leastFrom(7) - leastFrom(3)) / MIB;
 }
 
 test(`the last of ${requests} drawn requests of one busy client succeed like the first, in bounded memory`, async () => {
@@ -57,7 +60,7 @@ test(`the last of ${requests} drawn requests of one busy client succeed like the
   const { wrongEndings, streams, committed, thousands } = said;
   const lines = [
     ...Object.entries(samples).map(
-      ([side, each]) => `MiB of the ${side}: ${each.map(({ heapBytes }) => (heapBytes / MIB).toFixed(1)).join(" ")}`,
+      ([side, each]) => `MiB of the ${side}: ${each.map(({ liveBytes }) => (liveBytes / MIB).toFixed(1)).join(" ")}`,
     ),
     `unused ids: ${samples.servers.map(({ unusedIds }) => unusedIds).join(" ")}`,
     `sound requests that committed, in the first and the last thousand: ${thousands.map((each) => `${each.committed} of ${each.sound}`).join(", ")}`,
