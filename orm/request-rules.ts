@@ -1,7 +1,7 @@
 /** The rules for keys, held responses and the gate, which the sidecar's proxy shares with `enlist`. They are no public API. */
 
 export { decisionAtCoordinator } from "./enlist/core/decision.ts";
-export { BAD_TICKET, isUnknownTicket } from "./enlist/core/failure-response.ts";
+export { BAD_TICKET, isUnknownTicket, PAST_PROXY, type FailureResponse } from "./enlist/core/failure-response.ts";
 export { Gate } from "./enlist/gate/gate.ts";
 export { metricsOfGate } from "./enlist/gate/metrics.ts";
 export { HELD_BYTES } from "./enlist/requests/held-response.ts";

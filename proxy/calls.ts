@@ -4,8 +4,8 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { refusal, type WholeResponse } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
-import { ACCIDENT, describeCall, FailedCall } from "../runtime/values/index.ts";
-import { contextOf, headersForCallee, NO_TRANSACTION, UNPROXIED } from "./headers.ts";
+import { ACCIDENT, describeCall, FailedCall, UNPROXIED } from "../runtime/values/index.ts";
+import { contextOf, headersForCallee, NO_TRANSACTION } from "./headers.ts";
 import { failureOfAnswer, HeldBodies, send, withFailure, type Answer, type HeldRequest } from "./held.ts";
 import type { ProxyOptions } from "./options.ts";
 import type { Run, Runs } from "./runs.ts";
@@ -18,9 +18,9 @@ const UNKNOWN_CONTEXT = refusal(
   "INVALID_REQUEST",
   `This call's context is not that of a recent request. ${ADVICE}`,
 );
-const PAST_PROXY =
+const WRONG_PORT =
   "A request with a ticket has not come through this service's proxy, so its calls would commit alone. Let the caller's --call name the proxy's port, and not the application's.";
-const OF_UNPROXIED = withFailure(refusal(500, "INVALID_REQUEST", PAST_PROXY), `INVALID_REQUEST ${PAST_PROXY}`);
+const OF_UNPROXIED = withFailure(refusal(500, "INVALID_REQUEST", WRONG_PORT), `INVALID_REQUEST ${WRONG_PORT}`);
 const NOT_SENT = refusal(502, "NOT_ACTIVE", "The call was not sent, since its transaction has aborted.");
 
 export class Calls {
@@ -42,7 +42,7 @@ export class Calls {
     const context = contextOf(call);
     if (context === undefined) return this.refuseStray(call, response, NO_CONTEXT);
     if (context === UNPROXIED) {
-      this.log.error(`The call ${this.nameOf(call)} is refused. ${PAST_PROXY}`);
+      this.log.error(`The call ${this.nameOf(call)} is refused. ${WRONG_PORT}`);
       return send(response, OF_UNPROXIED);
     }
     const run = this.runs.open.get(context);

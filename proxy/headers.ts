@@ -11,8 +11,6 @@ export const MAX_HEADER_BYTES = 64 * 1_024;
 export const CONTEXT_HEADER = "Nemcon-Context";
 /** The context of a request without a transaction, and of a background job. */
 export const NO_TRANSACTION = "none";
-/** The context that a recipe gives the calls of a request whose ticket has not come through the proxy. */
-export const UNPROXIED = "unproxied";
 /** The proxy's name in the header Via. */
 export const PSEUDONYM = "nemcon";
 
@@ -86,11 +84,6 @@ export function headersForCallee(call: IncomingMessage, origin: URL): RawHeaders
 
 export function headersForClient(response: Head): RawHeaders {
   return without(endToEnd(response), OF_RESPONSE);
-}
-
-/** Whether a context is that of a run, at this proxy or at another one. */
-export function isOfTransaction(context: string | undefined): boolean {
-  return context === UNPROXIED || /^[\da-f]{32}$/.test(context ?? "");
 }
 
 /** Whether the client sends its body only after a 100. Node has refused all other expectations. */

@@ -1,7 +1,7 @@
 /** Requests and responses of a transaction, which stay in memory: a request may run again, and a response waits for the decision. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { refusal, RETRY_SOON, type WholeResponse } from "../orm/request-rules.ts";
+import { refusal, RETRY_SOON, type FailureResponse, type WholeResponse } from "../orm/request-rules.ts";
 import { FailedCall, FAILURE_HEADER, ROLLBACK_HEADER } from "../runtime/values/index.ts";
 import { expectsContinue, inSendingOrder } from "./headers.ts";
 import type { ProxyOptions } from "./options.ts";
@@ -101,6 +101,10 @@ export class HeldBodies {
     });
     return promise.finally(() => clearTimeout(timer));
   }
+}
+
+export function wholeOf({ status, headers, body }: FailureResponse): WholeResponse {
+  return { status, headers: Object.entries(headers), body: Buffer.from(body) };
 }
 
 export function send(response: ServerResponse, { status, headers, body }: WholeResponse): void {

@@ -1,10 +1,10 @@
 /** Requests that go no further, by the rules of RFC 9110 for intermediaries (sections 7.6 and 7.6.2), or since they would commit alone. */
 
 import type { IncomingMessage } from "node:http";
-import { refusal, takesKey, type WholeResponse } from "../orm/request-rules.ts";
-import { TICKET_HEADER } from "../runtime/values/index.ts";
-import { CONTEXT_HEADER, forwardsLeft, headerOf, isOfTransaction, PSEUDONYM } from "./headers.ts";
-import { withFailure } from "./held.ts";
+import { PAST_PROXY, refusal, takesKey, type WholeResponse } from "../orm/request-rules.ts";
+import { isContextOfTransaction, TICKET_HEADER } from "../runtime/values/index.ts";
+import { CONTEXT_HEADER, forwardsLeft, headerOf, PSEUDONYM } from "./headers.ts";
+import { wholeOf } from "./held.ts";
 
 /** A request that has passed so many proxies of nemcon is in a loop. */
 const MOST_HOPS = 16;
@@ -12,14 +12,12 @@ const LOOP = refusal(502, "INVALID_REQUEST", "The request is in a loop. Check th
 const OPTIONS: WholeResponse = { status: 204, headers: [], body: Buffer.alloc(0) };
 const NO_TRACE = refusal(501, "NOT_AVAILABLE", "The proxy does not answer TRACE by itself.");
 
-export const PAST_CALL =
-  "This call is made within a transaction, and has no ticket, so it would commit alone. Send it to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none.";
-export const WITHOUT_TICKET = withFailure(refusal(500, "INVALID_REQUEST", PAST_CALL), `INVALID_REQUEST ${PAST_CALL}`);
+export const WITHOUT_TICKET = wholeOf(PAST_PROXY);
 
 /** @returns null: the request is passed on */
 export function finalAnswerTo(request: IncomingMessage): WholeResponse | null {
   if ((request.headers.via ?? "").split(` ${PSEUDONYM}`).length > MOST_HOPS) return LOOP;
   if (forwardsLeft(request) === 0) return request.method === "OPTIONS" ? OPTIONS : NO_TRACE;
   const mayWrite = takesKey(request.method ?? "") && headerOf(request, TICKET_HEADER) === undefined;
-  return mayWrite && isOfTransaction(headerOf(request, CONTEXT_HEADER)) ? WITHOUT_TICKET : null;
+  return mayWrite && isContextOfTransaction(headerOf(request, CONTEXT_HEADER)) ? WITHOUT_TICKET : null;
 }

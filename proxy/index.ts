@@ -17,7 +17,7 @@ import { AtomicRequests, type LoggedFailure, type RequestPorts } from "./atomic.
 import { Calls } from "./calls.ts";
 import { headerOf, headersForApplication, MAX_HEADER_BYTES, NO_TRANSACTION } from "./headers.ts";
 import { HeldBodies, send, type HeldRequest } from "./held.ts";
-import { finalAnswerTo, PAST_CALL, WITHOUT_TICKET } from "./hops.ts";
+import { finalAnswerTo, WITHOUT_TICKET } from "./hops.ts";
 import { answerJoined } from "./joined.ts";
 import type { ProxyOptions } from "./options.ts";
 import { AtomicRoutes } from "./routes.ts";
@@ -160,7 +160,8 @@ export class ApplicationProxy {
 
   private serve(request: IncomingMessage, response: ServerResponse): Promise<void> | void {
     const final = finalAnswerTo(request);
-    if (final === WITHOUT_TICKET) this.noteFailure(request, { reason: "INVALID_REQUEST", detail: PAST_CALL });
+    if (final === WITHOUT_TICKET)
+      this.noteFailure(request, { reason: "INVALID_REQUEST", detail: final.body.toString() });
     if (final !== null) return send(response, final);
     const ticket = headerOf(request, TICKET_HEADER);
     const isAtomic = ticket === undefined && this.routes.has(request.method ?? "", request.url ?? "");

@@ -9,15 +9,11 @@ import { NemconError } from "../runtime/errors/index.ts";
 import { CALL_HEADER, progressIn, ROLLBACK_HEADER } from "../runtime/values/index.ts";
 import type { RequestPorts } from "./atomic.ts";
 import { headerOf } from "./headers.ts";
-import { isFailure, withFailure, type Answer, type HeldRequest } from "./held.ts";
+import { isFailure, wholeOf, withFailure, type Answer, type HeldRequest } from "./held.ts";
 import { Run, type CallBudget } from "./runs.ts";
 import { responseWithout } from "./upstream.ts";
 
-const REFUSED: WholeResponse = {
-  status: BAD_TICKET.status,
-  headers: Object.entries(BAD_TICKET.headers),
-  body: Buffer.from(BAD_TICKET.body),
-};
+const REFUSED = wholeOf(BAD_TICKET);
 
 /** Never rejects. A joined request does not queue, since its transaction may hold locks elsewhere. */
 export async function answerJoined(

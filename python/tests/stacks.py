@@ -23,6 +23,7 @@ from django import db, http, urls
 from django.conf import settings
 from django.core.asgi import get_asgi_application
 from django.core.wsgi import get_wsgi_application
+from django.utils.deprecation import MiddlewareMixin
 from sqlalchemy.ext.asyncio import create_async_engine
 from werkzeug.serving import make_server
 
@@ -42,6 +43,10 @@ urlopen = build_opener(ProxyHandler({})).open
 
 class Regret(Exception):
     """Rolls back whatever it leaves."""
+
+
+class RejectedForm(Exception):
+    """Each framework renders it with the status 200."""
 
 
 def url_for(driver: str) -> str:
@@ -225,6 +230,7 @@ class Alchemy(Stack):
     def _serve_flask(self) -> str:
         app = flask.Flask(__name__)
         app.post("/run/<int:number>")(lambda number: respond(number, flask.Response, flask.Response))
+        app.register_error_handler(RejectedForm, lambda _: "rejected")
         return serve_wsgi(self.service.wsgi(app))
 
     def _serve_fastapi(self) -> str:
@@ -234,7 +240,14 @@ class Alchemy(Stack):
         async def run_async(number: int) -> Any:
             return await sqlalchemy.util.greenlet_spawn(run, number)
 
+        def render(*_: Any) -> Any:
+            return fastapi.Response("rejected")
+
+        async def render_async(*_: Any) -> Any:
+            return render()
+
         self.app = fastapi.FastAPI()
+        self.app.add_exception_handler(RejectedForm, render_async if self.is_async else render)
         self.app.add_middleware(self.service.asgi)
         self.app.post("/run/{number}")(run_async if self.is_async else run)
         return serve_asgi(self.app)
@@ -253,6 +266,11 @@ def view(_: Any, number: int) -> Any:
     return respond(number, lambda body, status: http.HttpResponse(body, status=status), http.StreamingHttpResponse)
 
 
+class RenderRejections(MiddlewareMixin):  # type: ignore[misc]
+    def process_exception(self, _: Any, error: Exception) -> Any:
+        return http.HttpResponse("rejected") if isinstance(error, RejectedForm) else None
+
+
 address = urlsplit(DATABASE)
 alias = {
     "ENGINE": "django.db.backends.postgresql",
@@ -268,7 +286,7 @@ on_sqlite = {
 }
 settings.configure(
     DATABASES={"default": alias, "other": {**alias}, "shop": on_sqlite, "shop_again": {**on_sqlite}},
-    MIDDLEWARE=["nemcon.django.Middleware"],
+    MIDDLEWARE=["nemcon.django.Middleware", f"{__name__}.RenderRejections"],
     ROOT_URLCONF=__name__,
     ALLOWED_HOSTS=["127.0.0.1"],
     SECRET_KEY="test",

@@ -12,13 +12,29 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import Any
+from urllib.error import HTTPError
 
 import psycopg
 import pytest
 from django import db
 from sqlalchemy import NullPool, event, text
 from sqlalchemy.ext.asyncio import create_async_engine
-from stacks import DATABASE, NEVER_S, Alchemy, Django, Regret, Stack, admin, alias, sell, sold, url_for
+from stacks import (
+    DATABASE,
+    NEVER_S,
+    Alchemy,
+    Django,
+    Handler,
+    Regret,
+    RejectedForm,
+    Stack,
+    admin,
+    alias,
+    sell,
+    sold,
+    url_for,
+    urlopen,
+)
 
 import nemcon
 from nemcon._core.response import response_of
@@ -36,6 +52,41 @@ def test_a_handler_marks_its_request_for_rollback(stack: Stack) -> None:
 
     assert (stack.order(handler), sold()) == ((200, '"own"'), [])
     assert (stack.call(handler), sold()) == ((200, '"own"'), ["a"])
+
+
+def test_a_failure_below_400_is_told_in_a_header(stack: Stack) -> None:
+    def told(handler: Handler) -> tuple[int, str | None]:
+        def call(ticket: str) -> tuple[int, str | None]:
+            request = stack.request(handler)
+            request.add_header("Nemcon-Ticket", ticket)
+            with urlopen(request) as response:
+                answers.append((response.status, response.headers["Nemcon-Rollback"]))
+            return answers[-1]
+
+        answers: list[tuple[int, str | None]] = []
+        with suppress(nemcon.TransactionAborted):
+            nemcon.transact(lambda tx: tx.on("stock").invite(call), timeout_s=NEVER_S)
+        return answers[0]
+
+    def reject() -> None:
+        stack.auto(sell("a"))
+        raise RejectedForm
+
+    assert [told(nemcon.set_rollback_only), told(lambda: None)] == [(200, "always"), (200, None)]
+    # Like a 4xx, it commits if the caller goes on, and aborts `fetch`.
+    assert (told(reject), sold()) == ((200, "after-call"), ["a"])
+    with pytest.raises(nemcon.TransactionAborted):
+        nemcon.transact(lambda tx: tx.on("stock").fetch(stack.request(reject)), timeout_s=NEVER_S)
+    assert sold() == []
+
+
+def test_a_call_of_a_transaction_without_a_ticket_is_refused(stack: Stack) -> None:
+    request = stack.request(lambda: stack.auto(sell("a")))
+    request.add_header("Nemcon-Context", "0" * 32)
+    with pytest.raises(HTTPError) as refused, urlopen(request):
+        pass
+    with refused.value as response:
+        assert ("--call" in response.headers["Nemcon-Failure"], sold()) == (True, [])
 
 
 def test_join_raises_after_set_rollback_only(sync_api: Alchemy) -> None:

@@ -70,3 +70,11 @@ export function ticketAnswer(joinsInSql: boolean): OperationResult {
 export function ticketsIn(result: Uint8Array): string[] {
   return unpackResults(result).map(({ rows }) => String(rows[0]?.[0]));
 }
+
+/** The context that a recipe gives the calls of a request whose ticket has not come through the proxy. */
+export const UNPROXIED = "unproxied";
+
+/** Whether a header Nemcon-Context is that of a call within a transaction. */
+export function isContextOfTransaction(context: unknown): boolean {
+  return typeof context === "string" && (context === UNPROXIED || /^[\da-f]{32}$/.test(context));
+}

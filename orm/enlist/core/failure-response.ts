@@ -29,6 +29,13 @@ export const BAD_TICKET = responseOf(
   "The request has no ticket that is valid here. Check that the caller names the participant of this service's database.",
 );
 
+/** For a request that may write, and has the context of a proxy's transaction without a ticket. */
+export const PAST_PROXY = responseOf(
+  500,
+  "INVALID_REQUEST",
+  "This call is made within a transaction, and has no ticket, so it would commit alone. Send it to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none.",
+);
+
 export const handlerFailed = (): Error =>
   new NemconError("NOT_ACTIVE", "The service's handler has answered with a 5xx status, so its request is rolled back.");
 export const callerGone = (): Error =>

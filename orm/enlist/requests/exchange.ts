@@ -11,6 +11,8 @@ import type { TransactionScope } from "../core/scope-ports.ts";
 export interface FetchContext {
   readonly req: { readonly raw: Request };
   res: Response | undefined;
+  /** The exception that `onError` has rendered. */
+  readonly error?: unknown;
 }
 
 /** The scope of each request, for a second middleware on its way. */
@@ -28,6 +30,15 @@ export function replaceResponse(context: FetchContext, response: Response): void
   // Hono would merge the headers of the response that it has.
   context.res = undefined;
   context.res = response;
+}
+
+/** The headers of a redirect can't be changed, so the response is copied. */
+export function addHeaders(context: FetchContext, headers: Readonly<Record<string, string>>): void {
+  const { res } = context;
+  if (res === undefined || Object.keys(headers).length === 0) return;
+  const copy = new Response(res.body, res);
+  for (const [name, value] of Object.entries(headers)) copy.headers.set(name, value);
+  replaceResponse(context, copy);
 }
 
 /** Reads the handler's response to its end, and leaves a copy to be sent. */

@@ -86,8 +86,15 @@ export class HeldResponse {
   }
 
   /** @throws what Node would have thrown at the handler, as for a body of the wrong type */
-  send(): void {
+  send(added: Readonly<Record<string, string>> = {}): void {
     const { response } = this;
+    const head = this.calls.find(([method]) => method === "writeHead")?.[1];
+    for (const header of Object.entries(added)) {
+      // Beside other headers, Node would keep only one value for each name of a list.
+      const list: unknown = head?.at(-1);
+      if (Array.isArray(list)) head?.splice(-1, 1, [...list.flat(Array.isArray(list[0]) ? 1 : 0), ...header]);
+      else this.call("setHeader", header);
+    }
     this.state = "sent";
     response[HOLDER] = null;
     response.statusCode = this.status ?? response.statusCode;

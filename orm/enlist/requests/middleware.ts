@@ -6,12 +6,13 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 
+import { isContextOfTransaction, ROLLBACK_HEADER } from "../../../runtime/values/index.ts";
 import { propertyOf } from "../../endings.ts";
 import { ticketIn, type TicketHeader } from "../../join.ts";
 import { warnOnce } from "../../warnings.ts";
 import { awaitedWithin, currentScope, within, type Unjoined } from "../core/context.ts";
-import { bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
-import { BAD_TICKET, callerGone, failureResponse, handlerFailed } from "../core/failure-response.ts";
+import { addHeaders, bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
+import { BAD_TICKET, callerGone, failureResponse, handlerFailed, PAST_PROXY } from "../core/failure-response.ts";
 import { HeldResponse, TOO_LONG } from "./held-response.ts";
 import { KeyedRequests } from "./keys/answer-once.ts";
 import { answerAtomically, responseForError } from "./handler-run.ts";
@@ -40,6 +41,7 @@ export interface ServiceMiddleware {
 }
 
 const HEADER = "nemcon-ticket";
+const CONTEXT = "nemcon-context";
 const CALL = "nemcon-call";
 const KEY_IGNORED =
   "A request has both a ticket and an Idempotency-Key. It joins its caller's transaction, and the header is ignored: give the key to the caller's transact.";
@@ -135,6 +137,8 @@ function serveNode(served: Served, exchange: NodeExchange, next: () => unknown):
   const { required = false } = pool.options;
   const servePlain = (): void => void within(followsPlain(pool) ? plainRequest(pool, exchange) : undefined, next);
   if (scopes.has(request) && (header !== undefined || !required)) return void within(scopes.get(request), next);
+  if (header === undefined && takesKey(request.method ?? "") && isContextOfTransaction(request.headers[CONTEXT]))
+    return void response.writeHead(PAST_PROXY.status, PAST_PROXY.headers).end(PAST_PROXY.body);
   const hasKey = KEY_HEADER in request.headers && takesKey(request.method ?? "");
   const own = ownTransactionOf(served, exchange.subject, { hasKey, hasTicket: header !== undefined });
   if (own !== null)
@@ -166,7 +170,7 @@ function holdUntilClosed(scope: RunningScope, response: ServerResponse): void {
         () => held.send(),
         (failure: unknown) =>
           failure === ownFailure || failure === scope.rollbackMark
-            ? held.send()
+            ? held.send(rollbackHeaders(scope, failure))
             : held.replace(failureResponse(failure)),
       )
       .catch((thrown: unknown) => response.destroy(thrown as Error)));
@@ -182,6 +186,11 @@ function holdUntilClosed(scope: RunningScope, response: ServerResponse): void {
   scope.onFailure(answer);
   if (response.destroyed) scope.fail(callerGone());
   response.once("close", () => scope.isClosed || scope.fail(callerGone()));
+}
+
+/** A mark with a cause is that of a failed `atomic`, of which the handler's response may say nothing. */
+function rollbackHeaders({ rollbackMark }: RunningScope, failure: unknown): Record<string, string> {
+  return failure === rollbackMark && rollbackMark?.cause === undefined ? { [ROLLBACK_HEADER]: "always" } : {};
 }
 
 /** Whether a request without a ticket needs a context. */
@@ -205,6 +214,8 @@ async function serveFetch(served: Served, context: FetchContext, next: () => Pro
     return awaitedWithin(followsPlain(pool) ? plain : undefined, next).finally(() => (plain.isOver = true));
   };
   if (scopes.has(context) && pool.options.required !== true) return awaitedWithin(scopes.get(context), next);
+  if (header === null && takesKey(request.method) && isContextOfTransaction(request.headers.get(CONTEXT)))
+    return replaceResponse(context, new Response(PAST_PROXY.body, PAST_PROXY));
   const hasKey = request.headers.has(KEY_HEADER) && takesKey(request.method);
   const own = ownTransactionOf(served, context, { hasKey, hasTicket: header !== null });
   if (own !== null) return serveOwnFetch(own, context, next, servePlain);
@@ -224,8 +235,11 @@ async function serveFetch(served: Served, context: FetchContext, next: () => Pro
       if (response.status >= 500) throw (ownFailure = handlerFailed());
       examineResponse(scope, await wholeResponse(context));
     });
+    if (context.error !== undefined && (context.res as Response).status < 400)
+      addHeaders(context, { [ROLLBACK_HEADER]: "after-call" });
   } catch (failure) {
-    if (failure === ownFailure || failure === scope.rollbackMark) return;
+    if (failure === ownFailure || failure === scope.rollbackMark)
+      return addHeaders(context, rollbackHeaders(scope, failure));
     const { body, ...head } = failureResponse(failure);
     replaceResponse(context, new Response(body, head));
   }

@@ -8,6 +8,7 @@ from http import HTTPStatus
 
 TICKET_HEADER = "Nemcon-Ticket"
 FAILURE_HEADER = "Nemcon-Failure"
+ROLLBACK_HEADER = "Nemcon-Rollback"
 # These reasons say nothing about the work, although `transact` does not retry them.
 PASSING = (
     *("TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED", "PRESUMED", "OVERLOADED", "LOCK_HELD"),

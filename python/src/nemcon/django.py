@@ -23,6 +23,7 @@ from django.http import HttpResponse, RawPostDataException
 
 from ._adapters import django_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
+from ._adapters.django_sessions import SessionKeeper
 from ._adapters.django_state import carried_state, note_plain_settings, plain_settings
 from ._adapters.service import BlockingService
 from ._calls.option import name_services
@@ -32,6 +33,7 @@ from ._core.patch import method_of
 from ._core.source import Borrowed, Options, PoolSettings, Redirect, Source
 from ._core.threads import follow_threads
 from ._effects.hooks import Follower, Hook, follower_finders
+from ._effects.pending_work import follow_response
 from ._errors import NemconError, database_failure, failure_response
 from ._requests import middleware as _middleware
 from ._requests.keyed_middleware import incomplete, user_of
@@ -45,6 +47,7 @@ from ._requests.keyed_request import (
     is_keyed,
     too_large,
 )
+from ._requests.rendered_exceptions import noting
 from ._routes.sqlite_driver import why_too_old
 from ._scope.dbapi import StandIn
 from ._scope.loan import Loan
@@ -97,6 +100,9 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         ticket = request.META.get("HTTP_NEMCON_TICKET")
+        refusal = _middleware.refusal_without_ticket(request.method, ticket, request.META.get("HTTP_NEMCON_CONTEXT"))
+        if refusal is not None:
+            return sync_to_async(_response_of)(refusal) if self._is_async else _response_of(refusal)
         has_key = is_keyed(self._source, request.method, request.META.get("HTTP_IDEMPOTENCY_KEY"), ticket)
         if has_key or is_atomic(self._source, request, ticket):
             if self._is_async:
@@ -134,22 +140,30 @@ class Middleware:
     def _joined(self, scope: Scope, request: Any, ticket: str | None) -> Any:
         response: Any = None
         body = b""
+        context = request.META.get("HTTP_NEMCON_CONTEXT")
+        url = self._source.url
+        sessions = SessionKeeper.for_request(request) if context and url else None
         try:
             with scope.entered(ticket, lambda: scope.accepts(response.status_code, body)):
                 try:
                     response, body = self._whole_response(scope, request)
                 finally:
                     _send_finished(scope, request)
+            for name, value in scope.rollback_headers(response.status_code):
+                response[name] = value
         except Exception:
             if scope.failure is None:
                 raise
-            status, headers, body = failure_response(scope.failure)
-            response = HttpResponse(body, status=status, headers=dict(headers))
+            response = _response_of(Answer(*failure_response(scope.failure)))
+        if url and sessions is not None and sessions.has_changed:
+            follow_response(url, context, functools.partial(_settle_apart, sessions, response.status_code))
         response.close = functools.partial(_close_response, response.close)
         return response
 
     def _whole_response(self, scope: Scope, request: Any) -> tuple[Any, bytes]:
         response = (async_to_sync(self._get_response) if self._is_async else self._get_response)(request)
+        # Django REST framework renders exceptions within the view.
+        scope.has_rendered_exception |= getattr(response, "exception", None) is True
         return response, _read_stream(scope, response) if response.streaming else response.content
 
     async def _own_async(self, request: Any, has_key: bool) -> Any:
@@ -163,10 +177,14 @@ class Middleware:
 
     def _own(self, request: Any, has_key: bool) -> Any:
         """Runs the request in a transaction that begins here. Returns None if it needs none after all."""
+        # The writes of a SessionMiddleware that precedes nemcon's follow the decision.
+        sessions = None if hasattr(request, "session") else SessionKeeper.for_request(request)
+        scopes: list[Scope] = []
 
         def handle(scope: Scope, ticket: str) -> Answer:
             response: Any = None
             body = b""
+            scopes.append(scope)
             with scope.entered(ticket, lambda: scope.accepts(response.status_code, body)):
                 response, body = self._whole_response(scope, request)
             return Answer(response.status_code, list(response.items()), body, response)
@@ -185,9 +203,23 @@ class Middleware:
                     return None
         except Refusal as refusal:
             answer = refusal.answer
-        if answer.original is not None:
-            return answer.original
-        return HttpResponse(answer.body, status=answer.status, headers=dict(answer.headers))
+        if sessions is not None and sessions.has_changed:
+            fate = "discarded" if answer.original is None else "committed" if scopes[-1].is_prepared else "aborted"
+            with without_context():
+                sessions.settle(fate, answer.status)
+        return _response_of(answer) if answer.original is None else answer.original
+
+
+def _response_of(answer: Answer) -> HttpResponse:
+    return HttpResponse(answer.body, status=answer.status, headers=dict(answer.headers))
+
+
+def _settle_apart(sessions: SessionKeeper, status: int, fate: str) -> None:
+    """Runs in a thread of its own, whose connections Django would never close."""
+    try:
+        sessions.settle(fate, status)
+    finally:
+        connections.close_all()
 
 
 def _fingerprint_of(keyed: KeyedRequest, request: Any) -> str:
@@ -471,6 +503,7 @@ def _enlisted() -> _AliasSource:
             private.execute_wrappers(connection).insert(0, _check)
 
     handler.__getitem__ = choose
+    private.around_rendered_exceptions(noting)
     connection_created.connect(watch, weak=False)
     for connection in connections.all(initialized_only=True):
         watch(connection)

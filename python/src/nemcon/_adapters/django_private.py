@@ -9,7 +9,9 @@ from typing import Any
 import django
 from asgiref import sync
 from django.core.exceptions import SynchronousOnlyOperation
+from django.core.handlers import exception
 from django.core.handlers.asgi import ASGIHandler
+from django.core.handlers.base import BaseHandler
 from django.db.backends.dummy.base import DatabaseWrapper
 from django.http import StreamingHttpResponse
 
@@ -27,6 +29,8 @@ def check() -> None:
     members = dict.fromkeys([f"DatabaseWrapper.{name}" for name in METHODS + STATE], DatabaseWrapper({}))
     members["HttpResponse._resource_closers"] = StreamingHttpResponse()
     members["ASGIHandler.handle"] = ASGIHandler
+    members["BaseHandler.process_exception_by_middleware"] = BaseHandler
+    members["exception.response_for_exception"] = exception
     members["asgiref._restore_context"] = sync
     require_members(f"Django {django.__version__}", TESTED, members)
 
@@ -48,6 +52,17 @@ def around_asgi_requests(context: Callable[[Any], Any]) -> None:
             await handle(handler, request, *args, **kwargs)
 
     ASGIHandler.handle = handle_within
+
+
+def around_rendered_exceptions(wrap: Callable[[Any], Any]) -> None:
+    """An inner middleware's `process_exception` would keep an exception from nemcon's."""
+    BaseHandler.process_exception_by_middleware = wrap(BaseHandler.process_exception_by_middleware)
+    exception.response_for_exception = wrap(exception.response_for_exception)
+
+
+def fill_session(session: Any, data: dict[str, Any]) -> None:
+    """`update` would load the session first, which drops its key if the store lacks it."""
+    session._session_cache = data
 
 
 def execute_wrappers(connection: Any) -> list[Any]:

@@ -20,6 +20,7 @@ from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, U
 
 from .._errors import (
     FAILURE_HEADER,
+    ROLLBACK_HEADER,
     TICKET_HEADER,
     NemconError,
     OutcomeUnknown,
@@ -273,7 +274,8 @@ class Branch:
             added = {name.capitalize(): value for name, value in self.transaction.headers(ticket).items()}
             own.unredirected_hdrs = {**request.unredirected_hdrs, **added}
             response, body = self.transaction._api.exchange(own)
-            if response.status >= 300:
+            # The service has rendered an exception as a success, which counts as its 4xx would.
+            if response.status >= 300 or response.headers.get(ROLLBACK_HEADER) == "after-call":
                 raise HTTPError(request.full_url, response.status, response.reason, response.headers, BytesIO(body))
             return body
 

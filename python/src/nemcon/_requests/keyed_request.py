@@ -147,7 +147,11 @@ class _Run:
             scope.check()
             raise
         if not scope.is_prepared:
-            if scope.rollback_cause is not None and not scope.is_rollback_only and self.answer.status < 400:
+            if (
+                scope.rollback_cause is not None
+                and not scope.is_rollback_only
+                and not scope.is_refusal(self.answer.status)
+            ):
                 # Unlike a caller with a ticket, this client would not learn of the rollback.
                 raise scope.rollback_cause
             raise _RolledBack

@@ -1,8 +1,10 @@
 """ASGI and WSGI middleware. It holds the response until the part is prepared, which a status below 500 leads to."""
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
 from functools import partial
 from http.client import responses
 from typing import Any, TypeVar
@@ -13,16 +15,29 @@ from .._core.source import Source
 from .._errors import NemconError, failure_response
 from .._scope.scope import Scope
 from .keyed_middleware import answer_asgi, answer_atomic_asgi, answer_wsgi, asgi_header
-from .keyed_request import Answer, answer_atomically, is_atomic, is_keyed
+from .keyed_request import SAFE_METHODS, Answer, answer_atomically, is_atomic, is_keyed
+from .rendered_exceptions import watch_loaded_frameworks
 
 T = TypeVar("T")
 AsgiApp = Callable[[Any, Any, Any], Awaitable[None]]
 WsgiApp = Callable[[dict[str, Any], Any], Iterable[bytes]]
 Enter = Callable[[Scope, str | None, Callable[[], bool]], AbstractAsyncContextManager[None]]
 
+PAST_CALL = (
+    "This call is made within a transaction, and has no ticket, so it would commit alone. "
+    "Send it to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none."
+)
+
 
 def is_plain(source: Source, ticket: str | None) -> bool:
     return ticket is None and not source.options.required
+
+
+def refusal_without_ticket(method: str, ticket: str | None, context: str | None) -> Answer | None:
+    """A call that has the context of a proxy's transaction and no ticket has gone past that proxy."""
+    if ticket is not None or method in SAFE_METHODS or not re.fullmatch("[0-9a-f]{32}|unproxied", context or ""):
+        return None
+    return Answer(*failure_response(NemconError("INVALID_REQUEST", PAST_CALL)))
 
 
 def join(source: Source, ticket: str | None, work: Callable[[], T]) -> T:
@@ -37,6 +52,7 @@ def join(source: Source, ticket: str | None, work: Callable[[], T]) -> T:
 
 def asgi_class(source: Source, enter: Enter) -> Callable[[AsgiApp], AsgiApp]:
     """Tools such as Sentry expect a middleware of Starlette to be a class, and replace its `__call__`."""
+    watch_loaded_frameworks()
 
     class NemconMiddleware:
         def __init__(self, app: AsgiApp) -> None:
@@ -63,8 +79,9 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
             await app(request, lambda: _draining(source, receive), send)
             return
         ticket = asgi_header(request, b"nemcon-ticket")
-        answer = None
-        if is_keyed(source, request.get("method", "GET"), asgi_header(request, b"idempotency-key"), ticket):
+        method = request.get("method", "GET")
+        answer = refusal_without_ticket(method, ticket, asgi_header(request, b"nemcon-context"))
+        if answer is None and is_keyed(source, method, asgi_header(request, b"idempotency-key"), ticket):
             with without_context():
                 answer = await answer_asgi(source, request, receive, partial(handle, request))
         if answer is None and request["type"] == "http" and is_atomic(source, request, ticket):
@@ -84,11 +101,16 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
         is_proxied = asgi_header(request, b"nemcon-context") is not None
         scope = Scope(source, asgi_header(request, b"nemcon-call") or "", is_proxied=is_proxied)
         try:
-            return await handle(request, scope, ticket, receive)
+            answer = await handle(request, scope, ticket, receive)
         except Exception:
             if scope.failure is None:
                 raise
             return Answer(*failure_response(scope.failure))
+        added = [(name.lower().encode(), value.encode()) for name, value in scope.rollback_headers(answer.status)]
+        for message in answer.original:
+            if added and "status" in message:
+                message["headers"] = [*message.get("headers", []), *added]
+        return answer
 
     async def handle(request: Any, scope: Scope, ticket: str | None, receive: Any) -> Answer:
         held: list[Any] = []
@@ -141,10 +163,13 @@ async def _send_asgi(answer: Answer, send: Any) -> None:
 
 
 def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
+    watch_loaded_frameworks()
+
     def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         ticket = environ.get("HTTP_NEMCON_TICKET")
-        answer = None
-        if is_keyed(source, environ.get("REQUEST_METHOD", "GET"), environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
+        method = environ.get("REQUEST_METHOD", "GET")
+        answer = refusal_without_ticket(method, ticket, environ.get("HTTP_NEMCON_CONTEXT"))
+        if answer is None and is_keyed(source, method, environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
             with without_context():
                 answer = answer_wsgi(source, environ, partial(handle, environ))
         if answer is None and is_atomic(source, environ, ticket):
@@ -162,11 +187,12 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
     def respond(ticket: str | None, environ: dict[str, Any]) -> Answer:
         scope = Scope(source, environ.get("HTTP_NEMCON_CALL", ""), is_proxied="HTTP_NEMCON_CONTEXT" in environ)
         try:
-            return handle(environ, scope, ticket)
+            answer = handle(environ, scope, ticket)
         except Exception:
             if scope.failure is None:
                 raise
             return Answer(*failure_response(scope.failure))
+        return replace(answer, headers=[*answer.headers, *scope.rollback_headers(answer.status)])
 
     def handle(environ: dict[str, Any], scope: Scope, ticket: str | None) -> Answer:
         head: list[Any] = ["500 Internal Server Error", []]

@@ -17,7 +17,7 @@ from .._core.warnings import log, warn
 from .._effects.claims import Effect, Effects
 from .._effects.decision import Decision
 from .._effects.outbox import Outbox
-from .._errors import NemconError, checked_ticket, database_failure, is_cancellation, is_shared
+from .._errors import ROLLBACK_HEADER, NemconError, checked_ticket, database_failure, is_cancellation, is_shared
 from .._gate.waiting import is_on_event_loop
 from .._routes.other_parts import Unseen
 from .._routes.own_route import OwnRoute
@@ -74,6 +74,7 @@ class Scope(JoinedRequest):
         self._is_proxied = is_proxied
         self._title = "A request with a ticket" if own is None else "A transaction that this service has begun"
         self._place: ScopePlace | None = None
+        self.has_rendered_exception = False
         self.is_prepared = False
         self.is_answered = False
         self.failure: NemconError | None = None
@@ -118,7 +119,7 @@ class Scope(JoinedRequest):
     def accepts(self, status: int, body: bytes) -> bool:
         """Whether a request with this response prepares."""
         # The proxy aborts after a 4xx that follows a call, but does not see the calls that the package sends.
-        self.is_rollback_only |= self._is_proxied and status >= 400 and self.calls.has_called
+        self.is_rollback_only |= self._is_proxied and self.is_refusal(status) and self.calls.has_called
         if status >= 500 or self.is_rollback_only:
             return False
         response = response_of(status, body)
@@ -128,6 +129,15 @@ class Scope(JoinedRequest):
         if has_graphql_errors(response):
             warn("NEMCON_GRAPHQL_ERRORS", GRAPHQL_ERRORS)
         return True
+
+    def is_refusal(self, status: int) -> bool:
+        return status >= 400 or self.has_rendered_exception
+
+    def rollback_headers(self, status: int) -> list[tuple[str, str]]:
+        """Tells the proxy and the caller of a failure that the status does not show."""
+        if self.is_rollback_only and status < 500:
+            return [(ROLLBACK_HEADER, "always")]
+        return [(ROLLBACK_HEADER, "after-call")] if self.has_rendered_exception and status < 400 else []
 
     def hold(self, chunk: bytes) -> None:
         """Counts a chunk of the response. One chunk may have any size, since it is in memory already."""

@@ -107,6 +107,41 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       expect([await (await fetch(`${url}/node`)).text(), await items()]).toEqual(["streamed", "a,b"]);
     });
 
+    test("a failure below 400 is told in a header, beside all of the handler's own", async () => {
+      const on = open({ route });
+      const heads = [[], [{ "Set-Cookie": ["a=1", "b=2"] }], [["Set-Cookie", "a=1", "Set-Cookie", "b=2"]]];
+      const url = await serving(on, (request, response) => {
+        on.service.setRollbackOnly();
+        response.writeHead(302, ...(heads[Number(request.url!.slice(1))] as [])).end();
+      });
+      const app = new Hono().use(on.service.middleware).onError((_, context) => context.redirect("/"));
+      app.get("/marks", () => (on.service.setRollbackOnly(), Response.redirect("http://a/")));
+      app.get("/throws", () => Promise.reject(new Error("sold out")));
+      const told = async (send: (init: RequestInit) => Response | Promise<Response>) => {
+        const [, said] = await on.calling("abort", async (ticket) => {
+          const { status, headers } = await send({ headers: { "nemcon-ticket": ticket }, redirect: "manual" });
+          return `${status} ${headers.get("nemcon-rollback")} ${headers.getSetCookie().join()}`.trim();
+        });
+        return said;
+      };
+      const all = [];
+      for (const at of heads.keys()) all.push(await told((init) => fetch(`${url}/${at}`, init)));
+      for (const path of ["/marks", "/throws"]) all.push(await told((init) => app.request(path, init)));
+      expect(all).toEqual(["302 always", "302 always a=1,b=2", "302 always a=1,b=2", "302 always", "302 after-call"]);
+    });
+
+    test("a call of a proxy's transaction is refused without a ticket, if it may write", async () => {
+      const on = open({ route });
+      const [url, headers] = [await serving(on), { "Nemcon-Context": "0".repeat(32) }];
+      const app = new Hono().use(on.service.middleware).all("/", (context) => context.text(""));
+      const responses = [
+        await fetch(url, { method: "POST", headers }),
+        await app.request("/", { method: "POST", headers }),
+        await app.request("/", { headers }),
+      ];
+      expect([responses.map(({ status }) => status), await on.items()]).toEqual([[500, 500, 200], ""]);
+    });
+
     test("a request that is marked for rollback keeps its response, and aborts its caller", async () => {
       const on = open({ route });
       const url = await serving(on, (_, response) => {

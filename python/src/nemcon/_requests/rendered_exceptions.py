@@ -1,0 +1,57 @@
+"""Notices the exceptions that a framework renders as a response. Below 400, the status would not show the failure."""
+
+import functools
+import inspect
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from .._scope.scope import current_scope
+
+
+def note_exception() -> None:
+    if (scope := current_scope()) is not None:
+        scope.has_rendered_exception = True
+
+
+def noting(render: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps a function that is given an exception to render."""
+
+    @functools.wraps(render)
+    def noted(*args: Any, **kwargs: Any) -> Any:
+        note_exception()
+        return render(*args, **kwargs)
+
+    return noted
+
+
+def watch_loaded_frameworks() -> None:
+    """The package imports no framework. An application has imported its own before it asks for the middleware."""
+    if "flask" in sys.modules:
+        _watch_flask()
+    if "starlette.middleware.exceptions" in sys.modules:
+        _watch_starlette()
+
+
+@functools.cache
+def _watch_flask() -> None:
+    flask = sys.modules["flask"].Flask
+    flask.handle_user_exception = noting(flask.handle_user_exception)
+
+
+@functools.cache
+def _watch_starlette() -> None:
+    middleware = sys.modules["starlette.middleware.exceptions"].ExceptionMiddleware
+    add = middleware.add_exception_handler
+
+    @functools.wraps(add)
+    def add_noting(self: Any, key: Any, handler: Callable[..., Any]) -> None:
+        async def noted(*args: Any) -> Any:
+            note_exception()
+            return await handler(*args)
+
+        # Starlette awaits an object whose `__call__` is a coroutine function, and runs other handlers in a thread.
+        is_async = any(inspect.iscoroutinefunction(each) for each in (handler, type(handler).__call__))
+        add(self, key, noted if is_async else noting(handler))
+
+    middleware.add_exception_handler = add_noting
