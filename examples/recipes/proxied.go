@@ -27,22 +27,15 @@ func Handle(db *gorm.DB, handler func(*gorm.DB, http.ResponseWriter, *http.Reque
 	watcher := watcherOf(db)
 	return func(response http.ResponseWriter, request *http.Request) {
 		held := &heldResponse{header: http.Header{}}
-		serve := func(tx *gorm.DB) error {
+		current := heldExchange{request: request, response: response, held: held}
+		current.handle = func(tx *gorm.DB) error {
 			return handler(tx, held, request.WithContext(tx.Statement.Context))
 		}
 		if request.Header.Get("Nemcon-Ticket") == "" {
-			servePlain(db, request, serve, held, response)
-			return
+			current.servePlain(db)
+		} else {
+			current.serveJoined(db, watcher)
 		}
-		part := &joinedPart{callsAtSavepoint: map[string]int{}}
-		if err := part.run(db, watcher, request, serve, held); err != nil {
-			answerFailure(response, request, part.failureFor(err), err)
-			return
-		}
-		if part.isRollbackOnly.Load() {
-			held.header.Set("Nemcon-Rollback", "always")
-		}
-		held.sendTo(response)
 	}
 }
 
@@ -79,40 +72,77 @@ var (
 	errRollbackOnly = errors.New("the handler has called SetRollbackOnly")
 )
 
-func contextFor(request *http.Request, fallback string) context.Context {
-	name := request.Header.Get("Nemcon-Context")
-	if name == "" {
-		name = fallback
-	}
-	return context.WithValue(request.Context(), contextKey{}, name)
+// A heldExchange is a request with its response. The handler writes to the held one.
+type heldExchange struct {
+	request  *http.Request
+	response http.ResponseWriter
+	held     *heldResponse
+	handle   func(*gorm.DB) error
 }
 
 // servePlain runs a request without a ticket in an ordinary transaction.
-func servePlain(db *gorm.DB, request *http.Request, serve func(*gorm.DB) error, held *heldResponse, response http.ResponseWriter) {
-	err := Joined(db.WithContext(contextFor(request, noTransaction)), "", func(tx *gorm.DB) error {
-		if err := serve(tx); err != nil || held.status < 500 {
+func (e heldExchange) servePlain(db *gorm.DB) {
+	err := Joined(db.WithContext(e.contextOr(noTransaction)), "", func(tx *gorm.DB) error {
+		if err := e.handle(tx); err != nil || e.held.status < 500 {
 			return err
 		}
 		return errStatus
 	})
 	switch {
 	case err == nil || errors.Is(err, errStatus):
-		held.sendTo(response)
+		e.held.sendTo(e.response)
 	case isConflict(err):
-		answerFailure(response, request, "CONFLICT", err)
+		e.answerFailure("CONFLICT", err)
 	default:
-		answerFailure(response, request, "", err)
+		e.answerFailure("", err)
 	}
 }
 
-func answerFailure(response http.ResponseWriter, request *http.Request, failure string, cause error) {
+func (e heldExchange) serveJoined(db *gorm.DB, watcher *statementWatcher) {
+	part := &joinedPart{callsAtSavepoint: map[string]int{}}
+	ctx := context.WithValue(e.contextOr(unproxied), partKey{}, part)
+	var handlerErr error
+	err := Joined(db.WithContext(ctx), e.request.Header.Get("Nemcon-Ticket"), func(tx *gorm.DB) error {
+		connection := tx.Statement.ConnPool
+		watcher.parts.Store(connection, part)
+		defer watcher.parts.Delete(connection)
+		handlerErr = recovering(e.handle, tx)
+		if handlerErr != nil {
+			return handlerErr
+		}
+		return part.checkBeforePrepare(e.held.status)
+	})
+	switch {
+	case err == nil || errors.Is(err, errStatus):
+		e.held.sendTo(e.response)
+	case errors.Is(err, errRollbackOnly):
+		e.held.header.Set("Nemcon-Rollback", "always")
+		e.held.sendTo(e.response)
+	default:
+		if handlerErr == nil {
+			part.noteDatabaseError(err)
+		}
+		e.answerFailure(part.failureFor(err), err)
+	}
+}
+
+// contextOr returns the request's context, with its Nemcon-Context or else the fallback.
+func (e heldExchange) contextOr(fallback string) context.Context {
+	name := e.request.Header.Get("Nemcon-Context")
+	if name == "" {
+		name = fallback
+	}
+	return context.WithValue(e.request.Context(), contextKey{}, name)
+}
+
+func (e heldExchange) answerFailure(failure string, cause error) {
 	if !strings.HasPrefix(failure, "CONFLICT") {
-		log.Printf("%s %q is rolled back: %v", request.Method, request.URL.Path, cause)
+		log.Printf("%s %q is rolled back: %v", e.request.Method, e.request.URL.Path, cause)
 	}
 	if failure != "" {
-		response.Header().Set("Nemcon-Failure", failure)
+		e.response.Header().Set("Nemcon-Failure", failure)
 	}
-	response.WriteHeader(http.StatusInternalServerError)
+	e.response.WriteHeader(http.StatusInternalServerError)
 }
 
 // A joinedPart is the work of a request with a ticket. Its first failure ends all of it, whatever the handler answers.
@@ -126,32 +156,9 @@ type joinedPart struct {
 	hasRolledBackAroundCall bool
 }
 
-// run returns nil if the client may get the handler's response.
-func (part *joinedPart) run(db *gorm.DB, watcher *statementWatcher, request *http.Request, serve func(*gorm.DB) error, held *heldResponse) error {
-	ctx := context.WithValue(contextFor(request, unproxied), partKey{}, part)
-	var handlerErr error
-	err := Joined(db.WithContext(ctx), request.Header.Get("Nemcon-Ticket"), func(tx *gorm.DB) error {
-		connection := tx.Statement.ConnPool
-		watcher.parts.Store(connection, part)
-		defer watcher.parts.Delete(connection)
-		handlerErr = recovering(serve, tx)
-		if handlerErr != nil {
-			return handlerErr
-		}
-		return part.checkBeforePrepare(held.status)
-	})
-	if errors.Is(err, errStatus) || errors.Is(err, errRollbackOnly) {
-		return nil
-	}
-	if err != nil && handlerErr == nil {
-		part.noteDatabaseError(err)
-	}
-	return err
-}
-
 // recovering turns a panic into an error, since net/http would close the connection without an answer.
 // A handler asks for just that by http.ErrAbortHandler.
-func recovering(serve func(*gorm.DB) error, tx *gorm.DB) (err error) {
+func recovering(handle func(*gorm.DB) error, tx *gorm.DB) (err error) {
 	defer func() {
 		cause := recover()
 		if cause == http.ErrAbortHandler {
@@ -161,7 +168,7 @@ func recovering(serve func(*gorm.DB) error, tx *gorm.DB) (err error) {
 			err = fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
 		}
 	}()
-	return serve(tx)
+	return handle(tx)
 }
 
 func (part *joinedPart) checkBeforePrepare(status int) error {
@@ -326,13 +333,11 @@ func (watcher *statementWatcher) watching(send func(*gorm.DB)) func(*gorm.DB) {
 			send(db)
 			return
 		}
-		db.Statement.ConnPool = watchedConnection{connection, part, strings.Repeat(" ", int(watcher.stalePlans.Load()))}
+		watched := watchedConnection{ConnPool: connection, watcher: watcher, part: part}
+		db.Statement.ConnPool = watched
 		defer func() { db.Statement.ConnPool = connection }()
 		send(db)
-		if isStalePlan(db.Error) {
-			watcher.stalePlans.Add(1)
-		}
-		part.noteDatabaseError(db.Error)
+		watched.noteError(db.Error)
 	}
 }
 
@@ -348,23 +353,37 @@ func (watcher *statementWatcher) partOn(connection gorm.ConnPool) *joinedPart {
 // A watchedConnection sends one statement of a part.
 type watchedConnection struct {
 	gorm.ConnPool
-	part *joinedPart
-	// The driver keeps prepared statements by their text, on each connection. After one has become stale, another
-	// indentation makes all connections prepare theirs again, so that the request's next run succeeds on any of them.
-	indentation string
+	watcher *statementWatcher
+	part    *joinedPart
 }
 
 func (c watchedConnection) ExecContext(ctx context.Context, text string, values ...any) (sql.Result, error) {
 	c.part.noteSavepoints(text)
-	return c.ConnPool.ExecContext(ctx, c.indentation+text, values...)
+	return c.ConnPool.ExecContext(ctx, c.withFreshPlan(text), values...)
 }
 
 func (c watchedConnection) QueryContext(ctx context.Context, text string, values ...any) (*sql.Rows, error) {
-	return c.ConnPool.QueryContext(ctx, c.indentation+text, values...)
+	return c.ConnPool.QueryContext(ctx, c.withFreshPlan(text), values...)
 }
 
+// QueryRowContext notes the row's error, which GORM does not see.
 func (c watchedConnection) QueryRowContext(ctx context.Context, text string, values ...any) *sql.Row {
-	return c.ConnPool.QueryRowContext(ctx, c.indentation+text, values...)
+	row := c.ConnPool.QueryRowContext(ctx, c.withFreshPlan(text), values...)
+	c.noteError(row.Err())
+	return row
+}
+
+func (c watchedConnection) noteError(err error) {
+	if isStalePlan(err) {
+		c.watcher.stalePlans.Add(1)
+	}
+	c.part.noteDatabaseError(err)
+}
+
+// withFreshPlan indents a statement. The driver keeps prepared statements by their text, on each connection. After
+// one has become stale, the new text makes all connections prepare it again, so that a rerun succeeds on any of them.
+func (c watchedConnection) withFreshPlan(text string) string {
+	return strings.Repeat(" ", int(c.watcher.stalePlans.Load())) + text
 }
 
 // A heldResponse keeps all that a handler writes, so that a failure of its transaction can still replace it.

@@ -1,4 +1,5 @@
-// A service with GORM and the recipes: `service URL PORT`. It knows the steps of ../chains.test.ts and ../go.test.ts.
+// A service with GORM and the recipes: `service URL PORT`.
+// It knows the steps of ../chains.test.ts and ../spring-and-go.test.ts.
 package main
 
 import (
@@ -63,6 +64,9 @@ func runStep(tx *gorm.DB, response http.ResponseWriter, request *http.Request, s
 		}
 	case "TRY":
 		runStep(tx, response, request, rest)
+	case "ROW":
+		var ignored any
+		tx.Raw(rest).Row().Scan(&ignored)
 	case "READ":
 		var rows []map[string]any
 		return tx.Table(rest).Find(&rows).Error
