@@ -9,6 +9,7 @@ import java.io.*;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
 import java.lang.reflect.Proxy;
 import java.net.InetSocketAddress;
 import java.net.Socket;
@@ -39,6 +40,7 @@ import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
 import org.springframework.stereotype.Component;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.MethodInvoker;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.web.context.request.RequestContextHolder;
@@ -82,19 +84,19 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
       dataSource = new JoiningDataSource((DataSource) bean);
       return dataSource;
     }
-    return SessionWrites.isRepository(bean) ? SessionWrites.watch(bean) : bean;
+    return StoredSession.isRepository(bean) ? StoredSession.watch(bean) : bean;
   }
 
   @Override
   public void sessionDestroyed(HttpSessionEvent event) {
     var part = CURRENT.get();
-    if (part != null) part.session.noteInvalidation(event.getSession());
+    if (part != null) part.containerSession.noteInvalidation(event.getSession());
   }
 
   @Override
   public void sessionIdChanged(HttpSessionEvent event, String formerId) {
     var part = CURRENT.get();
-    if (part != null) part.session.noteRenewal(event.getSession(), formerId);
+    if (part != null) part.containerSession.noteRenewal(event.getSession(), formerId);
   }
 
   @Override
@@ -107,7 +109,7 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
     var part = new Part(dataSource, request);
     var held = new HeldResponse(response);
     run(part, new JoinedRequest(request, part), held, chain);
-    settleSession(part, held);
+    settleSession(part, request, held);
     var failure = part.failure.get();
     if (failure != null) {
       failure.answer(response);
@@ -140,21 +142,34 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
   }
 
   /** Leaves the session as the handler left it only if the client gets the handler's response. */
-  private void settleSession(Part part, HeldResponse response) {
-    var session = part.session;
-    var writes = part.sessionWrites;
-    session.findChanges();
-    if (!session.hasChanged() && writes.isEmpty()) return;
-    if (part.failure.get() != null || response.getStatus() >= 500) {
-      session.restore();
-      // The cookie would name a session that no longer exists.
-      if (session.hasAnotherId() || !writes.isEmpty()) response.setHeader("Set-Cookie", null);
+  private void settleSession(Part part, HttpServletRequest request, HeldResponse response) {
+    var container = part.containerSession;
+    var stored = part.storedSession;
+    container.findChanges();
+    if (!container.hasChanged() && !stored.hasChanged()) return;
+    var hasFailed = part.failure.get() != null || response.getStatus() >= 500;
+    if (hasFailed || stored.isDeferred()) request.removeAttribute(StoredSession.CURRENT_SESSION);
+    if (hasFailed) {
+      container.restore();
+      // The cookie would name a session that does not exist.
+      if (container.hasAnotherId() || stored.hasAnotherId) response.setHeader("Set-Cookie", null);
       return;
     }
-    PendingWork.afterDecision(part.context, decision -> {
-      if (decision == Decision.DISCARDED) session.restore();
-      if (decision == Decision.ABORTED) writes.repeat(part.route);
+    var isPending = PendingWork.afterDecision(part.context, decision -> {
+      if (decision == Decision.DISCARDED) {
+        container.restore();
+        return;
+      }
+      stored.writeDeferred();
+      if (decision == Decision.ABORTED) stored.repeatJoinedWrites(part.route);
     });
+    if (isPending) return;
+    try {
+      stored.writeDeferred();
+    } catch (ReflectiveOperationException error) {
+      LOG.error("The session could not be saved.", error);
+      part.fail(Failure.of(error));
+    }
   }
 
   private static <T> T proxy(Class<T> type, InvocationHandler handler) {
@@ -162,7 +177,8 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
   }
 
   /** Calls a public method of a library that the application may not be compiled with. */
-  private static Object callByName(Object target, String name, Object... arguments) throws ReflectiveOperationException {
+  private static Object callByName(Object target, String name, Object... arguments)
+      throws ReflectiveOperationException {
     var invoker = new MethodInvoker();
     invoker.setTargetObject(target);
     invoker.setTargetMethod(name);
@@ -461,14 +477,16 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
   static final class Part {
     private static final String KNOWN_TICKET =
         "SELECT id FROM nemcon.tickets WHERE starts_with(hash, encode(sha256(convert_to(?, 'UTF8')), 'hex'))";
+    /** The context of a request that has not come through the proxy. The sidecar refuses its calls. */
+    private static final String UNPROXIED = "unproxied";
 
-    /** The value of Nemcon-Context for the request's calls. The sidecar refuses "unproxied", which has no ticket. */
+    /** The value of Nemcon-Context for the request's calls. */
     final String context;
 
     private final JoiningDataSource source;
     private final String ticket;
-    private final ContainerSession session;
-    private final SessionWrites sessionWrites = new SessionWrites();
+    private final ContainerSession containerSession;
+    private final StoredSession storedSession = new StoredSession();
     private final AtomicReference<Failure> failure = new AtomicReference<>();
     private final AtomicInteger calls = new AtomicInteger();
     private final Set<String> tablesRead = new HashSet<>();
@@ -489,8 +507,8 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
     private Part(JoiningDataSource source, HttpServletRequest request) {
       this.source = source;
       ticket = request.getHeader("Nemcon-Ticket");
-      context = Objects.requireNonNullElse(request.getHeader("Nemcon-Context"), "unproxied");
-      session = new ContainerSession(request);
+      context = Objects.requireNonNullElse(request.getHeader("Nemcon-Context"), UNPROXIED);
+      containerSession = new ContainerSession(request);
     }
 
     /** Notes a call that may change another service, which no local rollback reaches. */
@@ -740,7 +758,7 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
     /** The texts that its next execution sends. */
     private final List<Sql> texts = new ArrayList<>();
     /** All calls on it, if it belongs to the store of sessions, or else null. */
-    private final List<JdbcCall> recorded;
+    private final List<Call> recorded;
 
     LoanedStatement(Loan loan, Connection connection, Method factory, Object[] arguments) throws Throwable {
       this.loan = loan;
@@ -749,7 +767,7 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
       addText(arguments);
       if (factory.getName().equals("prepareStatement")) arguments[0] = part.source.withFreshPlan((String) arguments[0]);
       statement = (Statement) part.forward(part.db, factory, arguments);
-      recorded = part.sessionWrites.recordStatement(new JdbcCall(factory, arguments));
+      recorded = part.storedSession.noteStatement(new Call(factory, arguments));
     }
 
     @Override
@@ -760,7 +778,7 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
       var executes = name.startsWith("execute");
       if (executes || name.equals("addBatch")) addText(arguments);
       var result = executes ? execute(method, arguments) : part.forward(statement, method, arguments);
-      if (recorded != null) recorded.add(new JdbcCall(method, arguments));
+      if (recorded != null) recorded.add(new Call(method, arguments));
       return result;
     }
 
@@ -908,22 +926,22 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
       void follow(Decision decision) throws SQLException, ReflectiveOperationException;
     }
 
-    /** Runs the work in another thread, or never if no sidecar offers the decision of this context. */
-    static void afterDecision(String context, Work work) {
+    /** Runs the work in another thread. Returns false, and never runs it, if no sidecar offers the decision. */
+    static boolean afterDecision(String context, Work work) {
       var url = System.getenv("NEMCON_URL");
-      if (url == null || context.equals("unproxied") || !context.matches("[\\w-]+")) return;
+      if (url == null || context.equals(Part.UNPROXIED) || !context.matches("[\\w-]+")) return false;
       var socket = new Socket();
       try {
         var lines = announce(socket, URI.create(url), context);
-        if (lines == null) {
-          socket.close();
-        } else {
+        if (lines != null) {
           THREADS.execute(() -> await(socket, lines, work));
+          return true;
         }
       } catch (IOException | IllegalArgumentException error) {
         LOG.warn("The session can't follow the decision, since the sidecar does not answer.", error);
-        closeQuietly(socket);
       }
+      closeQuietly(socket);
+      return false;
     }
 
     /** Returns the body of the sidecar's answer, or null if the sidecar refuses. */
@@ -1149,27 +1167,42 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
     }
   }
 
-  private record JdbcCall(Method method, Object[] arguments) {
-    Object repeatOn(Object target) throws ReflectiveOperationException {
+  private record Call(Method method, Object[] arguments) {
+    Object runOn(Object target) throws ReflectiveOperationException {
       return method.invoke(target, arguments);
     }
   }
 
   /**
-   * What Spring Session JDBC has written within the part. An abort undoes that, although the client gets the response.
-   * The repository would not save a session a second time, so its statements are repeated.
+   * A request's use of a repository of Spring Session. Writes to a store elsewhere, such as Redis, wait for the
+   * decision. A store in the joined database writes within the part, which an abort undoes although the client gets the
+   * response. The repository would not save a session a second time, so its statements are then repeated.
    */
-  private static final class SessionWrites {
-    private static final String REPOSITORY = "org.springframework.session.jdbc.JdbcIndexedSessionRepository";
-    private static final Set<String> WRITING_METHODS = Set.of("save", "deleteById");
+  private static final class StoredSession {
+    private static final String REPOSITORY = "org.springframework.session.SessionRepository";
+    /** It is null in an application without Spring Session. */
+    private static final Class<?> REPOSITORY_TYPE =
+        ClassUtils.isPresent(REPOSITORY, null) ? ClassUtils.resolveClassName(REPOSITORY, null) : null;
+    /** The attribute by which Spring Session would save the request's session again, after an error page. */
+    private static final String CURRENT_SESSION = REPOSITORY + ".CURRENT_SESSION";
 
-    private record Write(JdbcCall creation, List<JdbcCall> calls) {}
+    private record JoinedWrite(Call creation, List<Call> calls) {}
 
-    private final List<Write> writes = new ArrayList<>();
+    private record DeferredWrite(Object repository, Call call) {}
+
+    private final List<JoinedWrite> joinedWrites = new ArrayList<>();
+    private final List<DeferredWrite> deferredWrites = new ArrayList<>();
+    private final Set<Object> requestedIds = new HashSet<>();
+    private final Set<Object> deletedIds = new HashSet<>();
+    private int joinedStatements;
+    /** Whether a read of the store has bypassed the part. A request without a read can only create a session. */
+    private boolean isElsewhere;
     private boolean isRecording;
+    private boolean hasAnotherId;
 
     static boolean isRepository(Object bean) {
-      return bean.getClass().getName().equals(REPOSITORY);
+      if (REPOSITORY_TYPE == null || !REPOSITORY_TYPE.isInstance(bean)) return false;
+      return !Modifier.isFinal(bean.getClass().getModifiers());
     }
 
     static Object watch(Object repository) {
@@ -1177,32 +1210,40 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
       factory.setProxyTargetClass(true);
       factory.addAdvice((MethodInterceptor) call -> {
         var part = CURRENT.get();
-        var isWrite = part != null && WRITING_METHODS.contains(call.getMethod().getName());
-        return isWrite ? part.sessionWrites.recordDuring(call) : call.proceed();
+        return part == null ? call.proceed() : part.storedSession.intercept(call);
       });
       return factory.getProxy(repository.getClass().getClassLoader());
     }
 
-    /** Returns the list for the calls on a new statement, or null if the statement is not the repository's. */
-    List<JdbcCall> recordStatement(JdbcCall creation) {
+    /** Returns the list for the calls on a new statement, or null if the statement is no write of the repository. */
+    List<Call> noteStatement(Call creation) {
+      joinedStatements++;
       if (!isRecording) return null;
-      var write = new Write(creation, new ArrayList<>());
-      writes.add(write);
+      var write = new JoinedWrite(creation, new ArrayList<>());
+      joinedWrites.add(write);
       return write.calls();
     }
 
-    boolean isEmpty() {
-      return writes.isEmpty();
+    boolean hasChanged() {
+      return !joinedWrites.isEmpty() || isDeferred();
     }
 
-    void repeat(DataSource source) throws SQLException, ReflectiveOperationException {
-      if (writes.isEmpty()) return;
+    boolean isDeferred() {
+      return !deferredWrites.isEmpty();
+    }
+
+    void writeDeferred() throws ReflectiveOperationException {
+      for (var write : deferredWrites) write.call().runOn(write.repository());
+    }
+
+    void repeatJoinedWrites(DataSource source) throws SQLException, ReflectiveOperationException {
+      if (joinedWrites.isEmpty()) return;
       try (var connection = source.getConnection()) {
         connection.setAutoCommit(false);
         try {
-          for (var write : writes) {
-            var statement = write.creation().repeatOn(connection);
-            for (var call : write.calls()) call.repeatOn(statement);
+          for (var write : joinedWrites) {
+            var statement = write.creation().runOn(connection);
+            for (var call : write.calls()) call.runOn(statement);
           }
           connection.commit();
         } finally {
@@ -1211,13 +1252,42 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
       }
     }
 
-    private Object recordDuring(MethodInvocation call) throws Throwable {
-      var earlierCount = writes.size();
+    private Object intercept(MethodInvocation call) throws Throwable {
+      switch (call.getMethod().getName()) {
+        case "findById":
+          return find(call, call.getArguments()[0]);
+        case "save":
+          hasAnotherId |= !requestedIds.contains(callByName(call.getArguments()[0], "getId"));
+          return write(call);
+        case "deleteById":
+          hasAnotherId = true;
+          deletedIds.add(call.getArguments()[0]);
+          return write(call);
+        default:
+          return call.proceed();
+      }
+    }
+
+    private Object find(MethodInvocation call, Object id) throws Throwable {
+      if (deletedIds.contains(id)) return null;
+      var earlierStatements = joinedStatements;
+      var session = call.proceed();
+      isElsewhere = joinedStatements == earlierStatements;
+      requestedIds.add(id);
+      return session;
+    }
+
+    private Object write(MethodInvocation call) throws Throwable {
+      if (isElsewhere) {
+        deferredWrites.add(new DeferredWrite(call.getThis(), new Call(call.getMethod(), call.getArguments())));
+        return null;
+      }
+      var earlierWrites = joinedWrites.size();
       isRecording = true;
       try {
         return call.proceed();
       } catch (RuntimeException rolledBack) {
-        writes.subList(earlierCount, writes.size()).clear();
+        joinedWrites.subList(earlierWrites, joinedWrites.size()).clear();
         throw rolledBack;
       } finally {
         isRecording = false;

@@ -45,14 +45,14 @@ public class Boot {
     return () -> jdbc.update("INSERT INTO sale VALUES ('a')");
   }
 
-  /** Locks a row with the standard hint, and then sets a timeout itself. Returns whether either has lasted. */
+  /** Locks a row with the standard hint, and then sets a timeout itself. Returns that, and whether both have ended. */
   @PostMapping("/lock")
   String lock() {
     var transaction = new TransactionTemplate(manager);
     var before = jdbc.queryForObject("SHOW lock_timeout", String.class);
     jdbc.update("INSERT INTO sale VALUES ('a')");
-    transaction.executeWithoutResult(status ->
-        entities.find(Sale.class, "a", LockModeType.PESSIMISTIC_WRITE, Map.of("jakarta.persistence.lock.timeout", 3_000)));
+    Map<String, Object> hints = Map.of("jakarta.persistence.lock.timeout", 3_000);
+    transaction.executeWithoutResult(status -> entities.find(Sale.class, "a", LockModeType.PESSIMISTIC_WRITE, hints));
     var within = transaction.execute(status -> {
       jdbc.execute("SET LOCAL lock_timeout = 1234");
       return jdbc.queryForObject("SHOW lock_timeout", String.class);

@@ -20,8 +20,9 @@ import org.springframework.web.bind.annotation.*;
 /**
  * A Spring Boot service with a database for each tenant, whose pools have no auto-commit: `Tenants OWN OTHER KIND`.
  * If KIND is "lazy", its data source chooses at the first statement, and has a replica for read-only transactions.
+ * Otherwise Hibernate runs its transactions.
  */
-@SpringBootApplication(excludeName = "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration")
+@SpringBootApplication
 @RestController
 public class Tenants {
   static final ThreadLocal<String> TENANT = new ThreadLocal<>();
@@ -105,7 +106,12 @@ public class Tenants {
 
   public static void main(String[] given) {
     arguments = given;
+    // Spring Boot tells Hibernate so by itself if the data source is a pool without auto-commit.
+    var withoutAutoCommit = "--spring.jpa.properties.hibernate.connection.provider_disables_autocommit=true";
+    var withoutHibernate =
+        "--spring.autoconfigure.exclude=org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration";
     var context = SpringApplication.run(Tenants.class,
+        given[2].equals("lazy") ? withoutHibernate : withoutAutoCommit, "--spring.jpa.open-in-view=false",
         "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.");
     System.out.println(context.getEnvironment().getProperty("local.server.port"));
   }

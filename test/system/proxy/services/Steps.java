@@ -1,6 +1,7 @@
 package steps;
 
 import com.zaxxer.hikari.HikariDataSource;
+import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.*;
 import java.io.File;
@@ -14,11 +15,13 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.tomcat.autoconfigure.servlet.TomcatServletWebServerAutoConfiguration;
+import org.springframework.boot.web.error.*;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.boot.webmvc.autoconfigure.DispatcherServletAutoConfiguration;
 import org.springframework.context.annotation.*;
 import org.springframework.core.env.Environment;
 import org.springframework.core.io.ClassPathResource;
+import org.springframework.core.type.AnnotatedTypeMetadata;
 import org.springframework.http.*;
 import org.springframework.http.client.SimpleClientHttpRequestFactory;
 import org.springframework.jdbc.core.JdbcTemplate;
@@ -27,7 +30,9 @@ import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.security.access.AccessDeniedException;
 import org.springframework.security.web.access.ExceptionTranslationFilter;
 import org.springframework.security.web.csrf.*;
+import org.springframework.session.jdbc.config.annotation.SpringSessionDataSource;
 import org.springframework.session.jdbc.config.annotation.web.http.EnableJdbcHttpSession;
+import org.springframework.session.web.http.SessionRepositoryFilter;
 import org.springframework.stereotype.Controller;
 import org.springframework.transaction.*;
 import org.springframework.transaction.support.*;
@@ -42,7 +47,7 @@ import org.springframework.web.util.HtmlUtils;
 
 /**
  * A Spring Boot service with the recipes: `Steps URL PORT`. It knows the steps of ../chains.test.ts and
- * ../spring.test.ts, and has a shop. Tests kill it often, so it names its beans, which is faster than a scan.
+ * ../spring-and-go.test.ts, and has a shop. Tests kill it often, so it names its beans, which is faster than a scan.
  */
 @Configuration(proxyBeanMethods = false)
 @ImportAutoConfiguration({TomcatServletWebServerAutoConfiguration.class, DispatcherServletAutoConfiguration.class})
@@ -64,8 +69,16 @@ public class Steps {
   /** A session-scoped bean. One in memory has a service that is not Serializable, as such beans often do. */
   record Cart(List<String> items, Catalog catalog) implements Serializable {}
 
+  static class HasSessionsInDatabase implements Condition {
+    @Override
+    public boolean matches(ConditionContext context, AnnotatedTypeMetadata metadata) {
+      return !context.getEnvironment().getProperty("SESSIONS", "server").equals("server");
+    }
+  }
+
+  /** With SESSIONS=elsewhere the store has a pool of its own, and so does not join, as Redis would not. */
   @Configuration(proxyBeanMethods = false)
-  @ConditionalOnProperty(name = "SESSIONS", havingValue = "database")
+  @Conditional(HasSessionsInDatabase.class)
   @EnableJdbcHttpSession
   static class SessionsInDatabase {
     SessionsInDatabase(DataSource dataSource) {
@@ -75,9 +88,31 @@ public class Steps {
       schema.setContinueOnError(true);
       schema.execute(dataSource);
     }
+
+    @Bean
+    @SpringSessionDataSource
+    @ConditionalOnProperty(name = "SESSIONS", havingValue = "elsewhere")
+    static DataSource sessionDataSource(Environment settings) {
+      return dataSource(settings);
+    }
+
+    /** Spring Boot's starter registers the filter for error pages too. */
+    @Bean
+    static FilterRegistrationBean<Filter> sessionFilter(SessionRepositoryFilter<?> filter) {
+      var registration = new FilterRegistrationBean<Filter>(filter);
+      registration.setDispatcherTypes(DispatcherType.REQUEST, DispatcherType.ASYNC, DispatcherType.ERROR);
+      registration.setOrder(SessionRepositoryFilter.DEFAULT_ORDER);
+      return registration;
+    }
   }
 
   @Bean
+  static ErrorPageRegistrar errorPage() {
+    return registry -> registry.addErrorPages(new ErrorPage("/error"));
+  }
+
+  @Bean
+  @Primary
   static DataSource dataSource(Environment settings) {
     var url = URI.create(settings.getRequiredProperty("database"));
     var pool = new HikariDataSource();
@@ -95,7 +130,8 @@ public class Steps {
   @Bean
   @Scope("session")
   static Cart cart(Environment settings) {
-    return new Cart(new ArrayList<>(), "database".equals(settings.getProperty("SESSIONS")) ? null : new Catalog());
+    var isInMemory = settings.getProperty("SESSIONS", "server").equals("server");
+    return new Cart(new ArrayList<>(), isInMemory ? new Catalog() : null);
   }
 
   @Bean
@@ -117,6 +153,9 @@ public class Steps {
 
   @Controller
   static class Shop {
+    static final TransactionDefinition NESTED =
+        new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED);
+
     final RestClient client = RestClient.builder()
         .requestFactory(new SimpleClientHttpRequestFactory())
         .requestInterceptor(new NemconCalls())
@@ -177,6 +216,12 @@ public class Steps {
       return body -> body.write(String.valueOf(call(HttpMethod.POST, target)).getBytes());
     }
 
+    @RequestMapping("/error")
+    @ResponseBody
+    String error() {
+      return "Sorry.";
+    }
+
     @PostMapping("/receipt")
     @ResponseBody
     String receipt() {
@@ -215,8 +260,7 @@ public class Steps {
         case "PUT" -> call(HttpMethod.PUT, words[1]);
         case "UNKNOWN" ->
             CompletableFuture.runAsync(() -> call(HttpMethod.POST, words[1].substring("CALL ".length()))).join();
-        case "BEGIN" ->
-            open.push(transactions.getTransaction(new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED)));
+        case "BEGIN" -> open.push(transactions.getTransaction(NESTED));
         case "COMMIT" -> transactions.commit(open.pop());
         case "ROLLBACK" -> transactions.rollback(open.pop());
         case "READ" -> jdbc.queryForList("SELECT * FROM " + words[1] + " WHERE ?", true);
