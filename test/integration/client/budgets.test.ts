@@ -110,6 +110,24 @@ describe("an open transaction", () => {
     expect(await client.transaction(id)).toMatchObject({ reason: "CANCELLED" });
   });
 
+  test("is aborted if its caller has left while it began", async () => {
+    const stop = new AbortController();
+    const reason = new Error("enough");
+    const { interactive } = cluster.coordinator.coordinator;
+    const begin = interactive.begin.bind(interactive);
+    let id = "";
+    vi.spyOn(interactive, "begin").mockImplementationOnce((...request) => {
+      stop.abort(reason);
+      const begun = begin(...request);
+      id = begun.id;
+      return begun;
+    });
+    const client = connect();
+    await expect(client.begin({ signal: stop.signal })).rejects.toBe(reason);
+    await expect.poll(() => client.transaction(id)).toMatchObject({ state: "aborted" });
+    expect(await client.transaction(id)).toMatchObject({ reason: "CANCELLED" });
+  });
+
   test("whose abort got no answer no longer keeps its client present", async () => {
     const client = connect();
     const transaction = await client.begin({ timeoutMs: 600_000 });

@@ -15,6 +15,8 @@ const { requests, blockIds } = byTier({
   ci: { requests: 4_000, blockIds: 16 },
   soak: { requests: 200_000, blockIds: 1_024 },
 });
+/** Eight for each request that the client has under way: keys are asked for in transactions of their own. */
+const MOST_UNDERWAY = 256;
 const MIB = 2 ** 20;
 /** In the soak, 26 bytes for each request would exceed the client's bound, and 105 that of the servers. */
 const GROWTH_MIB = { client: 2, servers: 8 };
@@ -63,6 +65,7 @@ test(`the last of ${requests} drawn requests of one busy client succeed like the
       ([side, each]) => `MiB of the ${side}: ${each.map(({ liveBytes }) => (liveBytes / MIB).toFixed(1)).join(" ")}`,
     ),
     `unused ids: ${samples.servers.map(({ unusedIds }) => unusedIds).join(" ")}`,
+    `transactions under way: ${samples.servers.map(({ underway }) => underway).join(" ")}`,
     `sound requests that committed, in the first and the last thousand: ${thousands.map((each) => `${each.committed} of ${each.sound}`).join(", ")}`,
   ];
   process.stdout.write(`${lines.join("\n")}\n`);
@@ -72,6 +75,7 @@ test(`the last of ${requests} drawn requests of one busy client succeed like the
   // A client replaces a stream that has run dry, and so would hide a coordinator's miscount.
   expect(streams).toBe(1);
   for (const { unusedIds } of samples.servers) expect(unusedIds).toBeLessThan(8 * blockIds);
+  for (const { underway } of samples.servers) expect(underway).toBeLessThan(MOST_UNDERWAY);
   expect(growthMib(samples.client)).toBeLessThan(GROWTH_MIB.client);
   expect(growthMib(samples.servers)).toBeLessThan(GROWTH_MIB.servers);
   await expect.poll(() => servers.ask<ServerSample>("sample")).toMatchObject({ underway: 0 });
