@@ -296,7 +296,8 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
   });
 
   test("a request that is rollback-only is not prepared, and one with a rendered exception is", async () => {
-    expect(await joined([WRITE, "ON ABORT LOG given up", "REFUSE no"]), log()).toMatchObject({ outcome: "aborted" });
+    const refused = await joined([WRITE, "ON ABORT LOG given up", "REFUSE no"]);
+    expect(refused, log()).toMatchObject({ outcome: "aborted", status: 302 });
     await logs("given up");
     expect(await seen()).toBe("0");
     expect(await joined([WRITE, "REJECT no"]), log()).toMatchObject({ outcome: "committed" });
