@@ -356,6 +356,14 @@ export const areas: Readonly<Record<string, Area>> = {
       "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],
     },
   },
+  "stream-ids": {
+    sources: ["coordinator/ids/stream-ids.ts", "coordinator/replicas/renewed-stub.ts", "client/submit/ids.ts"],
+    tests: [
+      "test/coordinator/api/stream.test.ts",
+      "test/coordinator/replicas/renewed-stub.test.ts",
+      "test/client/submit/ids.test.ts",
+    ],
+  },
   orm: {
     sources: ["orm"],
     tests: [...new Set(Object.values(nearestToOrm).flat())],

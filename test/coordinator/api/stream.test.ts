@@ -1,6 +1,6 @@
 /** A stream gets ids for those that it has spent, whatever became of their submits, and none for what it asks for again. */
 import { EventEmitter } from "node:events";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { Ids } from "../../../coordinator/ids/ids.ts";
 import { RefusalPace } from "../../../coordinator/admission/pace.ts";
 import { serveStream } from "../../../coordinator/api/stream.ts";
@@ -23,7 +23,7 @@ function stream(ids = new Ids("C", 1)) {
   const coordinator = {
     openBlock: (count: number) => ({ ...ids.openBlock(count), group: "", groupProtocols: [] }),
     ids,
-    retire: ids.retire.bind(ids),
+    retire: vi.fn<Ids["retire"]>(ids.retire.bind(ids)),
   };
   const blocks: { first: number; count: number }[] = [];
   const told: Parameters<Start>[2][] = [];
@@ -63,7 +63,7 @@ function stream(ids = new Ids("C", 1)) {
       packedSubmits: Buffer.alloc(0),
     });
   };
-  return { ids, blocks, send, wire, told, written };
+  return { ids, coordinator, blocks, send, wire, told, written };
 }
 
 test.each(["begun", "joined", "refused"] as const)("a hundred thousand of the same id open no block: %s", (fate) => {
@@ -99,6 +99,20 @@ test("ids that unary calls have used count as spent", () => {
   for (const sequence of range(1, BLOCK / 2)) ids.use(idOf(sequence));
   send(BLOCK);
   expect(blocks).toHaveLength(2);
+});
+
+test("a stream forgets the blocks that are used up, also if unary calls have used them", () => {
+  const { ids, coordinator, blocks, send, wire } = stream();
+  for (const sequence of range(1, 10 * BLOCK)) {
+    if (sequence % BLOCK === 0) ids.use(idOf(sequence));
+    else send(sequence);
+  }
+  expect(blocks).toHaveLength(11);
+  const unspentIn = vi.spyOn(ids, "unspentIn");
+  send(10 * BLOCK + 1);
+  expect(new Set(unspentIn.mock.calls.map(([{ first }]) => first)).size).toBeLessThanOrEqual(2);
+  wire.emit("close");
+  expect(coordinator.retire.mock.calls.length).toBeLessThanOrEqual(2);
 });
 
 test("an id that has begun nothing ends with its submit's outcome, and stays usable after any other answer", () => {

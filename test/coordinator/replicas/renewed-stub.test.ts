@@ -1,5 +1,5 @@
 /** A replica's connection to another one is replaced before HTTP/2 has no stream id left. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RenewedStub } from "../../../coordinator/replicas/renewed-stub.ts";
 
 test("a stub takes so many calls, and is closed when its successor is replaced, or at the end", () => {
@@ -14,4 +14,10 @@ test("a stub takes so many calls, and is closed when its successor is replaced, 
   expect([stubs.forCall().number, closed]).toEqual([3, [1]]);
   stubs.close();
   expect(closed).toEqual([1, 2, 3]);
+});
+
+test("a stub that was never replaced is closed at the end", () => {
+  const close = vi.fn<() => void>();
+  new RenewedStub(() => ({ close })).close();
+  expect(close).toHaveBeenCalledTimes(1);
 });

@@ -47,6 +47,20 @@ describe("transaction ids", () => {
     expect(streams).toHaveBeenCalledTimes(1);
   });
 
+  test("are waited for on the same stream while its first block or an answer is due", async () => {
+    giveBlocksOf(4);
+    const client = connect();
+    const submitTen = () => Promise.all(Array.from({ length: 10 }, () => client.submit({ branches })));
+    const opened = Promise.withResolvers<void>();
+    const streams = vi.spyOn(Connected.prototype, "duplex").mockImplementation(function (this: Connected, method) {
+      opened.resolve();
+      return this.open.duplex(method);
+    });
+    const outcomes = await Promise.all([submitTen(), opened.promise.then(submitTen)]);
+    expect(outcomes.flat().map(({ kind }) => kind)).toEqual(Array(20).fill("committed"));
+    expect(streams).toHaveBeenCalledTimes(1);
+  });
+
   test("come on a new stream if a coordinator has stopped giving them, as earlier releases do", async () => {
     const openBlock = giveBlocksOf(4);
     vi.spyOn(Ids.prototype, "unspentIn").mockReturnValue(4);
