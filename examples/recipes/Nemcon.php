@@ -152,13 +152,16 @@ final class Nemcon extends ServiceProvider
 /** Runs a request that has a ticket as a part. */
 final class NemconMiddleware
 {
+    private const BYPASSED_PROXY = 'INVALID_REQUEST This call is made within a transaction, and has no ticket, so it '
+        . "would commit alone. Send it to a --call port of the caller's sidecar, or give it the context none.";
+
     public function handle(Request $request, Closure $next): Response
     {
         Nemcon::$part = null;
         Nemcon::$context = $request->header('Nemcon-Context') ?: 'none';
         $ticket = $request->header('Nemcon-Ticket');
         if ($ticket === null) {
-            return $next($request);
+            return $this->hasBypassedProxy($request) ? $this->failed(500, self::BYPASSED_PROXY) : $next($request);
         }
         if (!preg_match('/^[\w.-]+~[\w-]{22}$/D', $ticket)) {
             return $this->failed(400, 'TICKET_REFUSED This is no ticket.');
@@ -186,6 +189,13 @@ final class NemconMiddleware
     {
         Nemcon::$part?->runAnswerListeners();
         Nemcon::$part?->runDeferred();
+    }
+
+    /** A call with the context of a transaction gets its ticket from the caller's proxy. */
+    private function hasBypassedProxy(Request $request): bool
+    {
+        $isSafe = in_array($request->getRealMethod(), ['GET', 'HEAD', 'OPTIONS', 'TRACE'], true);
+        return !$isSafe && preg_match('/^([0-9a-f]{32}|unproxied)$/D', Nemcon::$context);
     }
 
     private function arrangeTermination(Request $request): void
@@ -531,10 +541,9 @@ final class NemconPart
             if ($response->isServerError()) {
                 return $response;
             }
-            if ($this->isRollbackOnly) {
+            if ($this->isRollbackOnly || !$this->prepare($response)) {
                 $response->headers->set('Nemcon-Rollback', 'always');
             } else {
-                $this->ownStep($this->session->prepare(...));
                 $this->state = 'prepared';
                 if ($this->hasRenderedException && $response->getStatusCode() < 400) {
                     $response->headers->set('Nemcon-Rollback', 'after-call');
@@ -702,6 +711,23 @@ final class NemconPart
             return $step();
         } catch (Throwable $error) {
             $this->fail($error);
+        }
+    }
+
+    /**
+     * A call may have aborted the transaction already, and the sidecar then refuses the rows of SQLite.
+     *
+     * @return bool false in that case, if the response refuses the request, and so is still true
+     */
+    private function prepare(Response $response): bool
+    {
+        try {
+            $this->ownStep($this->session->prepare(...));
+            return true;
+        } catch (NemconFailure $failure) {
+            $isRefusal = $response->getStatusCode() >= 400 || $this->hasRenderedException;
+            $hasCalled = array_filter($this->effects, fn ($effect) => !$effect->work) !== [];
+            return $isRefusal && $hasCalled && $this->session instanceof NemconSqliteSession ? false : throw $failure;
         }
     }
 

@@ -57,6 +57,10 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
   private static final Log LOG = LogFactory.getLog(NemconFilter.class);
   private static final ThreadLocal<Part> CURRENT = new ThreadLocal<>();
   private static final String PART_ATTRIBUTE = Part.class.getName();
+  private static final Pattern TRANSACTION_CONTEXT = Pattern.compile("[0-9a-f]{32}|unproxied");
+  private static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
+  private static final String BYPASSED_PROXY = "This call is made within a transaction, and has no ticket, so it "
+      + "would commit alone. Send it to a --call port of the caller's sidecar, or give it the context none.";
 
   private JoiningDataSource dataSource;
 
@@ -103,7 +107,11 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
   protected void doFilter(HttpServletRequest request, HttpServletResponse response, FilterChain chain)
       throws IOException, ServletException {
     if (request.getHeader("Nemcon-Ticket") == null) {
-      chain.doFilter(request, response);
+      if (hasBypassedProxy(request)) {
+        Failure.of("INVALID_REQUEST", BYPASSED_PROXY).answer(response);
+      } else {
+        chain.doFilter(request, response);
+      }
       return;
     }
     var part = new Part(dataSource, request);
@@ -121,6 +129,12 @@ public class NemconFilter extends HttpFilter implements BeanPostProcessor, HttpS
       response.setHeader("Nemcon-Rollback", "after-call");
     }
     held.release();
+  }
+
+  /** A call with the context of a transaction gets its ticket from the caller's proxy. */
+  private static boolean hasBypassedProxy(HttpServletRequest request) {
+    var context = Objects.requireNonNullElse(request.getHeader("Nemcon-Context"), "");
+    return TRANSACTION_CONTEXT.matcher(context).matches() && !SAFE_METHODS.contains(request.getMethod());
   }
 
   private void run(Part part, JoinedRequest request, HeldResponse response, FilterChain chain) {

@@ -316,8 +316,8 @@ module Nemcon
       check_ending(response[0])
       return response if @is_rollback_only
 
-      finish
-      transaction = @ticket[/[^~]*/]
+      finish(response[0])
+      transaction = @ticket[/[^~]*/] unless @is_rollback_only
       response
     rescue StandardError
       note_exception
@@ -454,8 +454,9 @@ module Nemcon
              "Call Nemcon.set_rollback_only, or answer with a status of 400 or more.")
     end
 
-    def finish
+    def finish(status)
       @deferred.note_rollbacks
+      @is_refusal = status >= 400 || exception?
       failing_part_on_error { prepare }
       raise @failure if @failure # Another thread was refused meanwhile.
     end
@@ -547,7 +548,16 @@ module Nemcon
     def prepare
       rows = query([query(@script["last"])])
       roll_back
+      hand_in(rows)
+    end
+
+    # A call may have aborted the transaction already. A response that refuses the request is then still true.
+    def hand_in(rows)
       Sidecar.ask(@script["close"], @ticket, rows)
+    rescue Failure
+      raise unless @is_refusal && @calls.any?
+
+      @is_rollback_only = true
     end
 
     # Frees the file at once.
@@ -640,14 +650,26 @@ module Nemcon
 
   # Runs a request that has a ticket as a part.
   class Middleware
+    TRANSACTION_CONTEXT = /\A([0-9a-f]{32}|unproxied)\z/
+    SAFE_METHODS = %w[GET HEAD OPTIONS TRACE].freeze
+    BYPASSED_PROXY = "INVALID_REQUEST This call is made within a transaction, and has no ticket, so it would commit " \
+                     "alone. Send it to a --call port of the caller's sidecar, or give it the context none."
+
     def initialize(app) = @app = app
 
     def call(env)
       request = Request.new(env["HTTP_NEMCON_CONTEXT"] || "none")
-      env.key?("HTTP_NEMCON_TICKET") ? Nemcon.serve(request) { join(request, env) } : serve_plain(request, env)
+      return Nemcon.serve(request) { join(request, env) } if env.key?("HTTP_NEMCON_TICKET")
+
+      bypassed_proxy?(request, env) ? failed(500, BYPASSED_PROXY) : serve_plain(request, env)
     end
 
     private
+
+    # A call with the context of a transaction gets its ticket from the caller's proxy.
+    def bypassed_proxy?(request, env)
+      request.context.b.match?(TRANSACTION_CONTEXT) && !SAFE_METHODS.include?(env["REQUEST_METHOD"])
+    end
 
     # The request lasts until the server closes its body, since a streamed body may call services.
     def serve_plain(request, env)

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -31,12 +32,24 @@ func Handle(db *gorm.DB, handler func(*gorm.DB, http.ResponseWriter, *http.Reque
 		current.handle = func(tx *gorm.DB) error {
 			return handler(tx, held, request.WithContext(tx.Statement.Context))
 		}
-		if request.Header.Get("Nemcon-Ticket") == "" {
-			current.servePlain(db)
-		} else {
+		switch {
+		case request.Header.Get("Nemcon-Ticket") != "":
 			current.serveJoined(db, watcher)
+		case hasBypassedProxy(request):
+			current.answerFailure("INVALID_REQUEST "+errBypassedProxy.Error(), errBypassedProxy)
+		default:
+			current.servePlain(db)
 		}
 	}
+}
+
+// hasBypassedProxy is for a request without a ticket. A call of a transaction gets one from the caller's proxy.
+func hasBypassedProxy(request *http.Request) bool {
+	switch request.Method {
+	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
+		return false
+	}
+	return transactionContext.MatchString(request.Header.Get("Nemcon-Context"))
 }
 
 // SetRollbackOnly aborts the transaction of the request that ctx stems from, with the work of all services that it
@@ -70,6 +83,10 @@ const (
 var (
 	errStatus       = errors.New("the handler has answered with a 5xx status")
 	errRollbackOnly = errors.New("the handler has called SetRollbackOnly")
+
+	errBypassedProxy = errors.New("this call is made within a transaction, and has no ticket, so it would commit " +
+		"alone: send it to a --call port of the caller's sidecar, or give it the context none")
+	transactionContext = regexp.MustCompile("^([0-9a-f]{32}|unproxied)$")
 )
 
 // A heldExchange is a request with its response. The handler writes to the held one.

@@ -241,6 +241,18 @@ def test_behind_the_proxy_a_4xx_aborts_after_a_call(gateway: Gateway, any_stack:
     assert (any_stack.order(refuse_after_write)[0], sold()) == (402, ["b"])
 
 
+def test_a_rollback_keeps_the_response_after_a_lasting_failure_of_a_call(gateway: Gateway, any_stack: Stack) -> None:
+    def apologize() -> str:
+        call_from(any_stack, f"{gateway.stock}/a")
+        nemcon.set_rollback_only()
+        return "sorry"
+
+    gateway.statuses = [500, 503]
+    assert (any_stack.order(apologize), sold()) == ((200, '"sorry"'), [])
+    status, failure = any_stack.order(apologize)
+    assert (status, failure.split(" ")[0], sold()) == (500, "RESOURCE_FAILED", [])
+
+
 def test_a_retry_with_the_same_ticket_cannot_commit_the_calls_of_a_failed_try(
     gateway: Gateway, any_stack: Stack
 ) -> None:

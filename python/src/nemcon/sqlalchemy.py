@@ -250,7 +250,7 @@ async def _entered(scope: Scope, ticket: str | None, prepares: Callable[[], bool
     finally:
         await asyncio.shield(_spawn(close()))
         scope.is_answered = True
-    scope.check()
+    scope.check_response()
 
 
 def _spawn(work: Awaitable[None]) -> asyncio.Future[None]:

@@ -57,7 +57,7 @@ cases:
     database: postgres
     steps: [a BEGIN, a SET LOCAL search_path = nowhere, a COMMIT, a SELECT id FROM room]
     aborts:
-      request: uses `SET LOCAL` or `set_config`
+      request: uses `SET LOCAL` (in Spring, except for `lock_timeout`) or `set_config`
       remedy: set the value for the role or in the pool's address
       cause: SET LOCAL
       in: [spring, rails, laravel]

@@ -162,6 +162,8 @@ class Call:
         self._branch = branch
 
     def _fail(self, failure: NemconError) -> None:
+        if failure.reason in ("NOT_ACTIVE", "NOT_JOINED") and not failure.retryable:
+            self._scope.calls.lasting_failures.append(failure)
         self._scope.fail(failure)
         self._scope.calls.under_way.discard(self)
 

@@ -24,6 +24,8 @@ class ScopeCalls:
         self.refused: list[RefusedCall] = []
         # By the name of a call: the abort that its callee's outage has caused.
         self.outages: dict[str, NemconError] = {}
+        # The failures of calls that another run would meet too.
+        self.lasting_failures: list[NemconError] = []
         self._is_sealed = False
         self.has_called = False
         self._lock = threading.Lock()

@@ -86,6 +86,7 @@ class Scope(JoinedRequest):
         self._decision = Decision(source)
         self._has_committed = False
         self._response_bytes = 0
+        self._keeps_response = False
 
     def fail(self, failure: NemconError) -> NemconError:
         """Makes the request fail with its first cause, even if the application catches the returned error."""
@@ -118,6 +119,8 @@ class Scope(JoinedRequest):
 
     def accepts(self, status: int, body: bytes) -> bool:
         """Whether a request with this response prepares."""
+        # A handler that asks for the rollback after a failed call has put that failure into its own response.
+        self._keeps_response = self.is_rollback_only and status < 500 and self.failure in self.calls.lasting_failures
         # The proxy aborts after a 4xx that follows a call, but does not see the calls that the package sends.
         self.is_rollback_only |= self._is_proxied and self.is_refusal(status) and self.calls.has_called
         if status >= 500 or self.is_rollback_only:
@@ -383,7 +386,12 @@ class Scope(JoinedRequest):
         finally:
             self.close(is_done)
             self.is_answered = True
-        self.check()
+        self.check_response()
+
+    def check_response(self) -> None:
+        """Raises the failure that has to replace the handler's response."""
+        if not self._keeps_response:
+            self.check()
 
 
 def current_scope() -> Scope | None:
