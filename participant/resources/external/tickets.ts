@@ -182,14 +182,15 @@ export class WithTickets implements ExternalDatabase<DatabaseCall> {
     if (act === "fail") {
       // A restart of the server voids tickets, so the call may succeed in another run.
       if (branch.claim !== undefined && (await store.claim?.()) !== branch.claim) return SERVER_CHANGED;
-      // With a hash, the holder has joined at the coordinator, and need not have used the database.
-      const states = hash === "" ? await this.statesOf(branch) : new Map<string, PartState>();
-      if (reportsRefusedTicket(failure) && hasJoined([...states.values()]))
+      const isRefused = reportsRefusedTicket(failure);
+      const states = hash === "" || isRefused ? await this.statesOf(branch) : new Map<string, PartState>();
+      if (isRefused && hasJoined([...states.values()]))
         return {
           reason: "CONFLICT",
           detail: `${ACCIDENT} A ticket was joined twice, as by a repeated request: ${failure}`,
         };
-      const known = whyUnprepared(states, "briefly");
+      // With a hash, the holder has joined at the coordinator, and need not have used the database.
+      const known = hash === "" ? whyUnprepared(states, "briefly") : null;
       return { reason: "NOT_JOINED", detail: `The call with its ticket failed: ${failure} ${known ?? ""}`.trim() };
     }
     if (act === "release") {
