@@ -2,19 +2,22 @@
  * Every recipe as the caller, in the middle and at the end of a chain, beside an enlisted service. After each case all
  * databases of the chain have the order once, or none has it.
  *
- * A request lists its steps (test/orm/frameworks/launch.ts). All services know SQL, CALL, STATUS and RAISE, and ignore the
+ * A request lists its steps (test/orm/frameworks/launch.ts). All services know SQL, CALL, PUT, DIE and RAISE, and ignore the
  * status of a call.
  */
 
 import { randomUUID } from "node:crypto";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { isFrameworkMissing } from "../../orm/frameworks/launch.ts";
-import { byTier } from "../../support/counts.ts";
+import { byTier, covering, inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { eventually, RECOVERY_MS } from "../processes.ts";
-import { RECIPES, Services, type Name } from "./recipes.ts";
+import { NAMES, RECIPES, Services, type Name } from "./recipes.ts";
 import { at } from "./sidecars.ts";
+import { HOPS, NGINX } from "./workers.ts";
 
 type Chain = readonly Name[];
 /** Changes the steps of the service at this place of the chain. */
@@ -27,6 +30,8 @@ interface Order {
 }
 
 const LOSES_ONCE = "DO $$ BEGIN IF nextval('tries') % 2 = 1 THEN RAISE SQLSTATE '40001'; END IF; END $$";
+/** Where a handler with two calls fails, as the number of calls that it has made. */
+const MOMENTS = [0, 1, 2] as const;
 const nextTo = (name: Name): Name => RECIPES[(RECIPES.indexOf(name as never) + 1) % RECIPES.length]!;
 const chainsOf = (name: Name): Chain[] => [
   [name, nextTo(name), "node"],
@@ -146,6 +151,89 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
       });
     });
 
+    describe.skipIf(NGINX === null).each(NAMES)("with a handler of %s that makes two calls", (name) => {
+      const [caller, ...callees] = (["go", "node", "rails-postgres", "laravel-postgres"] as const).filter(
+        (other) => other !== name,
+      );
+      const workers = () => services.workers.get(name)!;
+      beforeAll(() => services.startNginx());
+      afterAll(() => workers().use("kept connections"));
+
+      /** nginx repeats only idempotent methods. @returns the status, and how often each service has the order */
+      const put = async (isCalled: boolean, moment: number, step: string): Promise<string> => {
+        const order = randomUUID();
+        const save = `INSERT INTO orders VALUES ('${order}')`;
+        const putTo = (from: Name, to: Name, steps: readonly string[]) =>
+          `PUT ${services.addressAt(from, to)}/orders ${JSON.stringify({ steps })}`;
+        const own = [save, ...callees.slice(0, 2).map((callee) => putTo(name, callee, [save]))];
+        const steps = own.toSpliced(1 + moment, 0, step);
+        const body = JSON.stringify({ steps: isCalled ? [save, putTo(caller!, name, steps)] : steps });
+        // A change of the hop ends the connections of the Node service, which has no proxy before it.
+        const headers = {
+          "Content-Type": "application/json",
+          "Idempotency-Key": order,
+          Authorization: "ann",
+          Connection: "close",
+        };
+        const url = `${at(services.portOf(isCalled ? caller! : name))}/orders`;
+        const status = await fetch(url, { method: "PUT", headers, body }).then(
+          (response) => response.arrayBuffer().then(() => response.status),
+          () => 599,
+        );
+        await expect.poll(() => services.postgres.prepared()).toEqual([]);
+        const chain = [name, ...callees.slice(0, 2), ...(isCalled ? [caller!] : [])];
+        return `${status} ${[...new Set(await counts(order, chain))].join(" and ")}`;
+      };
+
+      test("a call of a transaction is refused if it comes past the caller's proxy", async () => {
+        const order = randomUUID();
+        const headers = { "Content-Type": "application/json", "Nemcon-Context": "0".repeat(32), Connection: "close" };
+        const body = JSON.stringify({ steps: [`INSERT INTO orders VALUES ('${order}')`] });
+        const response = await fetch(`${at(services.applicationPortOf(name))}/orders`, {
+          method: "POST",
+          headers,
+          body,
+        });
+        expect([response.status, response.headers.get("nemcon-failure"), await counts(order, [name])]).toEqual([
+          500,
+          expect.stringMatching(/^INVALID_REQUEST .*--call port/),
+          [0],
+        ]);
+      });
+
+      test.each(HOPS)("no database has the order if it throws before, between or after them, on %s", async (hop) => {
+        await workers().start(2);
+        workers().use(hop);
+        for (const moment of MOMENTS)
+          for (const isCalled of [false, true]) expect(await put(isCalled, moment, "RAISE")).toMatch(/^50\d 0$/);
+      });
+
+      // Each death costs a start, so CI gives each moment one hop and one place, which differ from service to service.
+      const turn = NAMES.indexOf(name);
+      const deaths = covering(MOMENTS, turn % 2 === 0 ? HOPS : HOPS.toReversed()).flatMap(([moment, hop]) =>
+        (inSoak ? [false, true] : [(moment + (turn >> 1)) % 2 === 1]).map((isCalled) => ({ moment, hop, isCalled })),
+      );
+      test.each(deaths)(
+        "the order takes effect once or never if its worker dies after $moment calls, on $hop; it is called: $isCalled",
+        async ({ moment, hop, isCalled }) => {
+          await workers().start(2);
+          workers().use(hop);
+          // This order leaves kept connections.
+          expect(await put(isCalled, 0, "SELECT 1")).toBe("200 1");
+          const file = join(services.group.directory, randomUUID());
+          writeFileSync(file, "");
+          const result = await put(isCalled, moment, `DIE ${file}`);
+          // A kept connection may have expired. A Node service that has begun the transaction has no ticket to repeat.
+          const runsAgain = hop === "nginx" && (isCalled || name !== "node");
+          expect([existsSync(file), result]).toEqual([
+            false,
+            expect.stringMatching(runsAgain ? /^200 1$/ : /^(200 1|(409|5\d\d) 0)$/),
+          ]);
+          await workers().start();
+        },
+      );
+    });
+
     /** Sends orders until it is stopped. Every second order is repeated with its key until it has committed. */
     const customer = async (chain: Chain, orders: Order[], stop: AbortSignal): Promise<void> => {
       for (let insists = true; !stop.aborted; insists = !insists) {
@@ -209,7 +297,7 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
         const { postgres, group } = services;
         const sidecar = services.sidecars.get(recipe)!;
         await expectWholeUnderLoad(chainsOf(recipe), [
-          () => services.killApplication(recipe).then(() => services.startApplication(recipe)),
+          () => services.restartWith(recipe, {}),
           () => sidecar.kill().then(() => sidecar.start()),
           () => group.coordinator.kill().then(() => group.coordinator.start()),
           () => postgres.kill().then(() => postgres.start()),

@@ -1,14 +1,17 @@
-/** A service for each recipe and database, behind its proxy, and an enlisted one. Each can call all others. */
+/** A service for each recipe and database, and one with Django, each behind its proxy, and an enlisted one. Each can call all others. */
 
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import type { ChildProcess } from "node:child_process";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
-import { startPuppet, type Puppet } from "../../contract/puppet.ts";
+import { freePorts } from "../../../runtime/process/ports.ts";
+import { startPuppet } from "../../contract/puppet.ts";
 import { commandOf } from "../../orm/frameworks/launch.ts";
 import { startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { goOrms, javaOrms, type CommandLine } from "../../support/orms.ts";
+import { goOrms, javaOrms, pythonOrms, type CommandLine } from "../../support/orms.ts";
 import { at, placesFor, Sidecars, type Place, type Sidecar } from "./sidecars.ts";
+import { startNginx, Workers, type WorkerPorts } from "./workers.ts";
 
 export const RECIPES = [
   "rails-sqlite",
@@ -18,7 +21,7 @@ export const RECIPES = [
   "spring",
   "laravel-postgres",
 ] as const;
-const NAMES = [...RECIPES, "node"] as const;
+export const NAMES = [...RECIPES, "django", "node"] as const;
 export type Name = (typeof NAMES)[number];
 
 const TABLES = "CREATE TABLE orders (name text)";
@@ -28,15 +31,27 @@ const recipe = (file: string): string => pathOf(`../../../examples/recipes/${fil
 export class Services {
   readonly group = new Sidecars();
   readonly sidecars = new Map<Name, Sidecar>();
+  readonly workers = new Map<Name, Workers>();
   postgres!: DatabaseServer;
+  private readonly names: readonly Name[];
   private places!: Record<Name, Place>;
-  private readonly commands = new Map<Name, CommandLine>();
-  private readonly applications = new Map<Name, Puppet>();
+  private readonly ports: WorkerPorts[] = [];
+  private readonly variables = new Map<Name, object>();
+  private nginx: Promise<ChildProcess> | null = null;
+
+  constructor(names: readonly Name[] = NAMES) {
+    this.names = names;
+  }
 
   async start(): Promise<void> {
-    [this.places, this.postgres] = await Promise.all([placesFor(NAMES), startServer("postgres"), this.group.start()]);
-    await Promise.all(NAMES.map((name) => this.add(name)));
+    const starting = [placesFor(this.names), startServer("postgres"), this.group.start()] as const;
+    [this.places, this.postgres] = await Promise.all(starting);
+    await Promise.all(this.names.map((name) => this.add(name)));
     await Promise.all(this.group.all.map((sidecar) => sidecar.start()));
+  }
+
+  async startNginx(): Promise<void> {
+    await (this.nginx ??= startNginx(this.group.directory, this.ports));
   }
 
   /** Where clients and other services reach it. */
@@ -44,9 +59,13 @@ export class Services {
     return name === "node" ? this.places.node.application : this.places[name].front;
   }
 
+  applicationPortOf(name: Name): number {
+    return this.places[name].application;
+  }
+
   /** The address that one service's code has for another. */
   addressAt(caller: Name, callee: Name): string {
-    return at(caller === "node" ? this.portOf(callee) : this.places[caller].calls[callee]);
+    return at(caller === "node" || caller === "django" ? this.portOf(callee) : this.places[caller].calls[callee]);
   }
 
   /** The names of its committed orders. */
@@ -63,17 +82,17 @@ export class Services {
     return name.replace("-", "_");
   }
 
-  async startApplication(name: Name): Promise<void> {
-    const env = { NEMCON_URL: at(this.places[name].local), NEMCON_COORDINATORS: this.group.coordinator.address };
-    this.applications.set(name, await startPuppet(this.commands.get(name)!, this.folderOf(name), env));
-  }
-
-  async killApplication(name: Name): Promise<void> {
-    await this.applications.get(name)?.close();
+  async restartWith(name: Name, variables: object): Promise<void> {
+    this.variables.set(name, variables);
+    await this.workers.get(name)!.kill();
+    // Without this folder, Laravel's application makes the tables of its stores.
+    rmSync(join(this.folderOf(name), "sessions"), { recursive: true, force: true });
+    await this.workers.get(name)!.start();
   }
 
   async close(): Promise<void> {
-    await Promise.all(NAMES.map((name) => this.killApplication(name)));
+    (await this.nginx)?.kill("SIGKILL");
+    await Promise.all([...this.workers.values()].map((each) => each.kill()));
     await Promise.all([this.group.close(), this.postgres.close()]);
   }
 
@@ -92,36 +111,50 @@ export class Services {
     mkdirSync(this.folderOf(name));
     if (name.endsWith("sqlite")) new Database(database).exec(TABLES).close();
     else await this.postgres.create(this.databaseName(name), TABLES);
-    const others = NAMES.filter((other) => other !== name);
+    const others = this.names.filter((other) => other !== name);
     const callees = Object.fromEntries(others.map((other) => [other, this.portOf(other)]));
     // The enlisted service's sidecar only serves its database.
     const args = name === "node" ? [] : ["--atomic", "/orders", "--atomic-at-once", "2", "--atomic-timeout-ms", "60s"];
     const sidecar = this.group.add(this.places[name], { database, callees, args });
     this.sidecars.set(name, sidecar);
-    this.commands.set(name, await this.build(name, database));
-    await this.startApplication(name);
+    const commandFor = await this.build(name, database);
+    const [nginx, ...own] = await freePorts(3);
+    const ports = { application: this.places[name].application, nginx: nginx!, workers: own };
+    const env = {
+      NEMCON_URL: at(this.places[name].local),
+      NEMCON_COORDINATORS: this.group.coordinator.address,
+      PYTHONPATH: pathOf("../../../python/src"),
+    };
+    const launch = (port: number) =>
+      startPuppet(commandFor(port), this.folderOf(name), { ...env, ...this.variables.get(name) });
+    this.ports.push(ports);
+    this.workers.set(name, new Workers(ports, launch));
+    await this.workers.get(name)!.start();
   }
 
-  private async build(name: Name, database: string): Promise<CommandLine> {
-    const [folder, port] = [this.folderOf(name), this.places[name].application];
+  private async build(name: Name, database: string): Promise<(port: number) => CommandLine> {
+    if (/^(rails|laravel)/.test(name))
+      return (port) => commandOf(name.startsWith("rails") ? "rails" : "laravel", database, port);
+    const program = await this.programOf(name);
+    const others = this.names.filter((other) => other !== name);
+    const services = JSON.stringify(Object.fromEntries(others.map((other) => [at(this.portOf(other)), other])));
+    return (port) => [...program, database, String(port), services];
+  }
+
+  private async programOf(name: Name): Promise<CommandLine> {
+    const folder = this.folderOf(name);
     if (name === "go") {
       for (const file of ["joined.go", "proxied.go"]) cpSync(recipe(file), join(folder, file));
       cpSync(pathOf("services/steps.go"), join(folder, "steps.go"));
-      return [...(await goOrms(folder)), database, String(port)];
+      return goOrms(folder);
     }
     if (name === "spring") {
       const recipes = ["NemconFilter.java", "NemconCalls.java"];
       for (const file of recipes)
         writeFileSync(join(folder, file), `package steps;\n${readFileSync(recipe(file), "utf8")}`);
-      return [
-        ...(await javaOrms(folder, ["-d", ".", pathOf("services/Steps.java"), ...recipes])),
-        "steps.Steps",
-        database,
-        String(port),
-      ];
+      return [...(await javaOrms(folder, ["-d", ".", pathOf("services/Steps.java"), ...recipes])), "steps.Steps"];
     }
-    if (name !== "node") return commandOf(name.startsWith("rails") ? "rails" : "laravel", database, port);
-    const services = Object.fromEntries(RECIPES.map((other) => [at(this.portOf(other)), other]));
-    return [process.execPath, pathOf("services/enlisted.ts"), database, String(port), JSON.stringify(services)];
+    if (name === "django") return [...(await pythonOrms()), "-B", pathOf("services/steps.py")];
+    return [process.execPath, pathOf("services/enlisted.ts")];
   }
 }

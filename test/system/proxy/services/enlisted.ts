@@ -1,5 +1,6 @@
 /** An enlisted service without a proxy: `enlisted.ts URL PORT SERVICES`. It knows the steps of ../chains.test.ts. */
 
+import { existsSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
 import { Pool } from "pg";
@@ -15,13 +16,25 @@ const service = enlist(pool, {
   idempotency: { user: () => "all", timeoutMs: 60_000 },
 });
 
+function die(path: string): void {
+  if (!existsSync(path)) return;
+  rmSync(path);
+  process.kill(process.pid, "SIGKILL");
+}
+
 async function run(request: IncomingMessage, response: ServerResponse): Promise<void> {
   for (const step of ((await json(request)) as { steps: string[] }).steps) {
-    const [, url, body] = /^CALL (\S+) (.*)/.exec(step) ?? [];
+    const [, word, url, body] = /^(CALL|PUT) (\S+) (.*)/.exec(step) ?? [];
     if (step === "RAISE") throw new Error("The handler has failed.");
+    else if (step.startsWith("DIE ")) die(step.slice(4));
     else if (step.startsWith("STATUS ")) response.statusCode = Number(step.slice(7));
     else if (url === undefined) await pool.query(step);
-    else await fetch(url, { method: "POST", headers: { "Content-Type": "application/json" }, body: body! });
+    else
+      await fetch(url, {
+        method: word === "PUT" ? word : "POST",
+        headers: { "Content-Type": "application/json" },
+        body: body!,
+      });
   }
 }
 
