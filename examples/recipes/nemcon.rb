@@ -555,7 +555,7 @@ module Nemcon
     def hand_in(rows)
       Sidecar.ask(@script["close"], @ticket, rows)
     rescue Failure
-      raise unless @is_refusal && @calls.any?
+      raise if !@is_refusal || @calls.empty?
 
       @is_rollback_only = true
     end
