@@ -4,7 +4,6 @@ export { decisionAtCoordinator } from "./enlist/core/decision.ts";
 export { BAD_TICKET, isUnknownTicket, PAST_PROXY, type FailureResponse } from "./enlist/core/failure-response.ts";
 export { Gate } from "./enlist/gate/gate.ts";
 export { metricsOfGate } from "./enlist/gate/metrics.ts";
-export { HELD_BYTES } from "./enlist/requests/held-response.ts";
 export { KEY_HEADER, takesKey } from "./enlist/requests/keys/request.ts";
 export {
   isRefusalWithoutWrites,

@@ -103,7 +103,7 @@ export class Application {
       const rows = runStatements(database, [runStatements(database, last)]);
       database.exec("ROLLBACK");
       // It hands its rows in also with Nemcon-Rollback, so that the tests show what the proxy does about that header.
-      const hasRefused = typeof replied === "object" && "headers" in replied && "Nemcon-Rollback" in replied.headers!;
+      const hasRefused = typeof replied === "object" && "headers" in replied && "Nemcon-Rollback" in replied.headers;
       await post(close, rows).catch((thrown: Error) => hasRefused || Promise.reject(thrown));
       return typeof replied === "object" ? replied : { status: replied ?? 201, body: order.slice(0, 99) };
     } finally {

@@ -275,18 +275,19 @@ describe("an atomic request", () => {
 
   test("tells its application the fate of each response, and waits for its work before a rerun or the answer", async () => {
     const events: string[] = [];
+    const work = async (reader: ReadableStreamDefaultReader<Uint8Array>) => {
+      const { value } = await reader.read();
+      // A proxy that did not wait would get ahead of these round trips.
+      for (const _ of [1, 2, 3, 4, 5]) await fetch(FRONT);
+      events.push(new TextDecoder().decode(value).trim());
+      await reader.cancel();
+    };
     const declare = async (port: number, { headers }: IncomingMessage) => {
       const body = JSON.stringify({ context: headers["nemcon-context"] });
       const init = { method: "POST", headers: { "Content-Type": "application/json" }, body };
       const response = await fetch(`${at(port)}/v1/pending-work`, init);
-      if (!response.ok) return void events.push(`${response.status}`);
-      const reader = response.body!.getReader();
-      void reader.read().then(async ({ value }) => {
-        // A proxy that did not wait would get ahead of these round trips.
-        for (const _ of [1, 2, 3, 4, 5]) await fetch(FRONT);
-        events.push(Buffer.from(value!).toString().trim());
-        await reader.cancel();
-      });
+      if (response.ok) void work(response.body!.getReader());
+      else events.push(`${response.status}`);
     };
     const replies = [{ status: 500, headers: { "Nemcon-Failure": "CONFLICT" } }, 201, refusing("always"), 201];
     shop.handler = async ({ request, call }) => {
@@ -596,7 +597,7 @@ describe("a plain request", () => {
   });
 
   test("ends in a loop, and at Max-Forwards", async () => {
-    shop.plain = ({ headers }, response) => response.end(`left ${headers["max-forwards"]}`);
+    shop.plain = ({ headers }, response) => response.end(`left ${String(headers["max-forwards"])}`);
     const ask = (head: string) => raw(`${head}\r\n\r\n`).then((answer) => answer.replace(/^\S+ (\d+)[^]*\n/, "$1 "));
     expect([
       await ask("OPTIONS / HTTP/1.0\r\nMax-Forwards: 2"),
