@@ -36,7 +36,11 @@ export function isFailure({ status, rollback }: Answer): boolean {
 
 /** @param name of the call */
 export function failureOfAnswer(name: string, { status, failure, rollback }: Answer): FailedCall {
-  return FailedCall.answered(name, status, failure ?? (rollback && `${ROLLBACK_HEADER}: ${rollback}`));
+  return FailedCall.answered(
+    name,
+    status,
+    failure ?? (rollback && `It has asked for a rollback (${ROLLBACK_HEADER}: ${rollback}).`),
+  );
 }
 
 export class HeldBodies {

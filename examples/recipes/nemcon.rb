@@ -101,10 +101,15 @@ module Nemcon
   module Sidecar
     def self.url = URI(ENV.fetch("NEMCON_URL") { raise Failure, "INVALID_REQUEST The service needs NEMCON_URL." })
 
-    def self.ask(path, ticket = nil, body = nil)
-      response = Net::HTTP.start(url.hostname, url.port, nil, read_timeout: 300) do |http|
+    def self.exchange(path, ticket, body)
+      Net::HTTP.start(url.hostname, url.port, nil, read_timeout: 300) do |http|
         body ? http.post(path, body, "Content-Type" => "application/json", "Nemcon-Ticket" => ticket) : http.get(path)
       end
+    end
+
+    def self.ask(path, ticket = nil, body = nil)
+      # Within the request, this would count as a call to a service.
+      response = Nemcon.outside { exchange(path, ticket, body) }
       answer = JSON.parse(response.body)
       return answer if response.is_a?(Net::HTTPSuccess)
 
