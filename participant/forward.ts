@@ -6,11 +6,11 @@
 import type * as proto from "../proto/gen/index.ts";
 import { parseTransactionId } from "../protocols/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { errorOfCall, metadataFor, ParticipantStub } from "../runtime/grpc/index.ts";
+import { errorOfCall, metadataFor, ParticipantStub, RenewedStub } from "../runtime/grpc/index.ts";
 import type { Security } from "../runtime/net/index.ts";
 import type { ServiceError } from "@grpc/grpc-js";
 
-type Stub = InstanceType<typeof ParticipantStub>;
+type Stub = RenewedStub<InstanceType<typeof ParticipantStub>>;
 
 export class WorkForwarder {
   private readonly stubs = new Map<string, Stub>();
@@ -40,11 +40,11 @@ export class WorkForwarder {
         { retryAfterMs: 1_000 },
       );
     const place = `${parts.coordinator}@${address}`;
-    const stub = this.stubs.get(place) ?? new ParticipantStub(place, this.security);
+    const stub = this.stubs.get(place) ?? new RenewedStub(() => new ParticipantStub(place, this.security));
     this.stubs.set(place, stub);
     const participant = request.participant === "" ? node : request.participant;
     return new Promise((resolve, reject) => {
-      stub.Execute(
+      stub.forCall().Execute(
         { ...request, participant },
         metadataFor(caller),
         { deadline },

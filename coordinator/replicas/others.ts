@@ -3,7 +3,7 @@
 import { Metadata, status, type ClientUnaryCall } from "@grpc/grpc-js";
 import { parseTransactionId } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { CoordinatorStub, errorOfCall, metadataFor } from "../../runtime/grpc/index.ts";
+import { CoordinatorStub, errorOfCall, metadataFor, RenewedStub } from "../../runtime/grpc/index.ts";
 import type { RosterMember } from "../../runtime/link/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
 import { authorizationFor, type NodeHost, type Replicas } from "../../runtime/node/index.ts";
@@ -11,7 +11,6 @@ import { isInDirectory, type WatchedHead } from "../../runtime/shared-journal/in
 import { setTraceContext } from "../../runtime/trace-context/index.ts";
 import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
 import type { Caller, TransactionService } from "../../service/index.ts";
-import { RenewedStub } from "./renewed-stub.ts";
 
 const AGAIN_MS = 200;
 /** What a restore adds to a node's name. */

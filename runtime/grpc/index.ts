@@ -37,3 +37,4 @@ export {
 } from "./status.ts";
 export { statusOf, unary } from "./unary.ts";
 export { targetOf } from "./target.ts";
+export { RenewedStub } from "./renewed-stub.ts";

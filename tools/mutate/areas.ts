@@ -357,10 +357,10 @@ export const areas: Readonly<Record<string, Area>> = {
     },
   },
   "stream-ids": {
-    sources: ["coordinator/ids/stream-ids.ts", "coordinator/replicas/renewed-stub.ts", "client/submit/ids.ts"],
+    sources: ["coordinator/ids/stream-ids.ts", "runtime/grpc/renewed-stub.ts", "client/submit/ids.ts"],
     tests: [
       "test/coordinator/api/stream.test.ts",
-      "test/coordinator/replicas/renewed-stub.test.ts",
+      "test/runtime/grpc/renewed-stub.test.ts",
       "test/client/submit/ids.test.ts",
     ],
   },

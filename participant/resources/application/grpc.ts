@@ -12,7 +12,7 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import type { z } from "zod";
-import { channelOptions, targetOf } from "../../../runtime/grpc/index.ts";
+import { channelOptions, RenewedStub, targetOf } from "../../../runtime/grpc/index.ts";
 import {
   headersFor,
   mostAnswerBytes,
@@ -55,7 +55,7 @@ export class GrpcConnection implements ApplicationConnection {
   private readonly origin: string;
   private readonly metadata = new Metadata();
   private readonly connect: () => Client;
-  private client: Client | null = null;
+  private client: RenewedStub<Client> | null = null;
 
   /** @param url `grpc://host:port`, or `grpcs://host:port` for TLS */
   constructor(url: string) {
@@ -97,12 +97,12 @@ export class GrpcConnection implements ApplicationConnection {
 
   private call(path: string, request: Buffer, signal: AbortSignal): Promise<Buffer> {
     // A channel that has failed to connect refuses calls for up to two minutes, and keeps stale addresses from DNS.
-    if (this.client?.getChannel().getConnectivityState(false) === connectivityState.TRANSIENT_FAILURE) this.close();
-    this.client ??= this.connect();
+    if (this.client?.current.getChannel().getConnectivityState(false) === connectivityState.TRANSIENT_FAILURE) this.close();
+    this.client ??= new RenewedStub(this.connect);
     const { client } = this;
     const url = this.origin + path;
     return new Promise((resolve, reject) => {
-      const call = client.makeUnaryRequest(
+      const call = client.forCall().makeUnaryRequest(
         path,
         unchanged,
         unchanged,

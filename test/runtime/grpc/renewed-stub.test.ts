@@ -1,6 +1,6 @@
 /** A replica's connection to another one is replaced before HTTP/2 has no stream id left. */
 import { expect, test, vi } from "vitest";
-import { RenewedStub } from "../../../coordinator/replicas/renewed-stub.ts";
+import { RenewedStub } from "../../../runtime/grpc/renewed-stub.ts";
 
 test("a stub takes so many calls, and is closed when its successor is replaced, or at the end", () => {
   const closed: number[] = [];

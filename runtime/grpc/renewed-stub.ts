@@ -8,7 +8,7 @@ const MOST_CALLS = 2 ** 29;
 export class RenewedStub<Stub extends { close(): void }> {
   private readonly open: () => Stub;
   private readonly mostCalls: number;
-  private current: Stub;
+  current: Stub;
   /** The replaced stub stays open, since its last calls may not have started yet. */
   private previous: Stub | null = null;
   private calls = 0;
