@@ -254,6 +254,30 @@ describe("an atomic request", () => {
     expect([await result(post()), delivered(), counts(stray)]).toEqual([[201, EVERYWHERE], 2, NOWHERE]);
   });
 
+  test("runs again with every other open request after a stray call, and one at a time", async () => {
+    let isOpen = true;
+    const contexts = () => new Set(shop.seen.map(({ headers }) => headers["nemcon-context"])).size;
+    const seenByRerun: number[] = [];
+    shop.handler = async ({ save, call }) => {
+      save();
+      if (isOpen) {
+        isOpen = false;
+        await expect.poll(contexts).toBe(2);
+        await call("bank", { headers: {} });
+      } else if (contexts() > 2) {
+        // A rerun that did not wait would arrive within these round trips.
+        for (let trip = 0; trip < 20; trip += 1) await sidecar.isReady();
+        seenByRerun.push(contexts());
+      }
+    };
+    const first = post();
+    // The older transaction has the file, so the other one waits for it.
+    await expect.poll(() => isOpen).toBe(false);
+    const statuses = (await Promise.all([first, post()])).map(({ status }) => status);
+    expect([statuses, counts(), delivered()]).toEqual([[201, 201], [2, 0, 0], 4]);
+    expect(seenByRerun.slice(-2)).toEqual([3, 4]);
+  });
+
   test("is refused a call that would commit alone, past --call or past its own proxy", async () => {
     const failures: unknown[] = [];
     shop.handler = async ({ request, call }) => {

@@ -2,7 +2,13 @@
 
 import { expect, test } from "vitest";
 import { UNUSED_SPARE } from "../../../../coordinator/transactions/status.ts";
-import { hashOfTicket, packResults, ticketOperation, unpackResults } from "../../../../runtime/values/index.ts";
+import {
+  ACCIDENT,
+  hashOfTicket,
+  packResults,
+  ticketOperation,
+  unpackResults,
+} from "../../../../runtime/values/index.ts";
 import type { LeaveRequest } from "../../../../service/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { COMMITTED, IDLE_MS, sender, sql } from "../../stage/values.ts";
@@ -74,6 +80,42 @@ test.for([false, true])("a second join aborts as a conflict; the first holder ha
   expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("joined before");
   await stage.pass();
   expect(stage.aborts).toMatchObject([{ reason: "CONFLICT", detail: expect.stringMatching(/^a: .*joined twice/) }]);
+});
+
+test("accidents abort three attempts as conflicts, and count for no other transaction", async () => {
+  const stage = new Stage();
+  const reasonAfter = async (failed: string, since = 0) => {
+    const session = stage.begin({ since });
+    await leave(stage, await stage.joined(session), { failed });
+    await stage.pass();
+    return { began: session.began, ...stage.aborts.at(-1) };
+  };
+  const first = await reasonAfter(`${ACCIDENT} It died.`);
+  const later = [];
+  for (const failed of ["CONFLICT", ...Array(3).fill(`${ACCIDENT} It died.`), "CONFLICT"])
+    later.push((await reasonAfter(failed, first.began)).reason);
+  expect([first, later]).toMatchObject([
+    { reason: "CONFLICT", detail: "a: The call with its ticket failed: It died." },
+    ["CONFLICT", "CONFLICT", "CONFLICT", "NOT_JOINED", "CONFLICT"],
+  ]);
+  expect((await reasonAfter(`${ACCIDENT} It died.`)).reason).toBe("CONFLICT");
+});
+
+test("a participant's report of a second join counts as an accident, and its other conflicts do not", async () => {
+  const stage = new Stage();
+  const { began } = stage.begin();
+  const details = [...Array(4).fill(`${ACCIDENT} Twice.`), "Locked."];
+  const tickets: string[] = [];
+  for (const _ of details) tickets.push(await stage.joined(stage.begin({ since: began })));
+  const abortAfter = async (detail: string) => {
+    stage.a.losesBranch("CONFLICT", detail);
+    await leave(stage, tickets.pop()!, { failed: "It answered 500: TICKET_REFUSED" });
+    await stage.pass();
+    return `${stage.aborts.at(-1)?.reason} ${stage.aborts.at(-1)?.detail}`;
+  };
+  const aborts = [];
+  for (const detail of details) aborts.push(await abortAfter(detail));
+  expect(aborts).toEqual([...Array(3).fill("CONFLICT a: Twice."), "NOT_JOINED a: Twice.", "CONFLICT Locked."]);
 });
 
 test("a join and a leave each start the idle timeout anew", async () => {
