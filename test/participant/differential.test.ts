@@ -9,7 +9,15 @@ import { expect, test } from "vitest";
 import type { OperationFunction } from "../../participant/index.ts";
 import { real, type BranchOperation } from "../../runtime/values/index.ts";
 import { Bench, describeAnswer, id, resultsOf, sql, voteOf, type Ways } from "./resources/sqlite/bench.ts";
-import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "./resources/sqlite/generate.ts";
+import {
+  Dice,
+  hasBrokenText,
+  randomShape,
+  randomStatement,
+  type RandomStatement,
+  type Shape,
+  wideShape,
+} from "./resources/sqlite/generate.ts";
 import {
   contents,
   holdsOtherText,
@@ -41,8 +49,7 @@ interface Opened {
   readonly watched: SqliteDatabase.Database;
 }
 
-function openAll(dice: Dice, ways: Ways): Opened | null {
-  const shape = randomShape(dice);
+function openAll(shape: Shape, ways: Ways): Opened | null {
   let plain: SqliteDatabase.Database;
   try {
     plain = openPlain(shape.script);
@@ -69,7 +76,7 @@ function oneRun(
   ways: Ways,
 ): { branches: number; failures: number } {
   const dice = new Dice(seed);
-  const opened = openAll(dice, ways);
+  const opened = openAll({ ...randomShape(dice), brokenTexts: dice.one([0, 0, 0.05]) }, ways);
   if (opened === null) return { branches: 0, failures: 0 };
   const { shape, bench, plain, watched } = opened;
   let [branches, failures] = [0, 0];
@@ -92,13 +99,16 @@ function oneRun(
         expect(describeAnswer(bench.prepare(transaction, operations)), at).toMatch(/FOREIGN KEY/);
         break;
       }
-      if (!expected.failed && holdsOtherText(plain)) {
+      if (!expected.failed && (holdsOtherText(plain) || statements.some(hasBrokenText))) {
         const answer = bench.prepare(transaction, operations);
         // Where only SQLite computes it, from what the row keeps, it is computed anew when the branch is committed.
         if (voteOf(answer) === "yes") bench.commit(transaction);
-        else expect(describeAnswer(answer), at).toMatch(/not UTF-8/);
-        if (voteOf(answer) === "yes") compare(bench, plain, at);
-        break;
+        else if (voteOf(answer) !== "read-only") {
+          expect(describeAnswer(answer), at).toMatch(/not UTF-8/);
+          break;
+        }
+        compare(bench, plain, at);
+        continue;
       }
       // Nor where a row refers to itself by a value of another type: SQLite does not see that, and refuses what its own
       // foreign_key_check finds whole.
@@ -146,23 +156,72 @@ function oneRun(
   return { branches, failures };
 }
 
-test.each([
+const MODES = [
   ["one-shot", "cheapest"],
   ["interactive", "cheapest"],
   ["one-shot", "alone"],
   ["interactive", "alone"],
   ["called", "cheapest"],
-] as const)("%s branches do what plain SQLite does, %s way", { timeout: 3_600_000 }, (mode, ways) => {
+] as const;
+
+test.each(MODES)("%s branches do what plain SQLite does, %s way", { timeout: 3_600_000 }, (mode, ways) => {
   let [branches, failures] = [0, 0];
-  for (let seed = first; seed < first + runs; seed += 1) {
-    const run = oneRun(seed, mode, ways);
-    branches += run.branches;
-    failures += run.failures;
+  // Each mode has schemas of its own.
+  const start = first + runs * MODES.findIndex((each) => each[0] === mode && each[1] === ways);
+  for (let seed = start; seed < start + runs; seed += 1) {
+    try {
+      const run = oneRun(seed, mode, ways);
+      branches += run.branches;
+      failures += run.failures;
+    } catch (error) {
+      throw new Error(`seed ${seed}`, { cause: error });
+    }
   }
   // Both kinds of outcome must be common, or the test shows little.
   if (runs >= 40) {
     expect(branches).toBeGreaterThan(runs * 6);
     expect(failures / branches).toBeGreaterThan(0.15);
     expect(failures / branches).toBeLessThan(0.8);
+  }
+});
+
+/** One statement in one branch. @returns false: plain SQLite and the file have gone apart for a known reason */
+function expectSameOutcome({ bench, plain, watched }: Opened, transaction: string, drawn: RandomStatement): boolean {
+  const answer = bench.prepare(transaction, sql([drawn.statement, drawn.parameters]));
+  if (hasBrokenText(drawn) && describeAnswer(answer).includes("not UTF-8")) return true;
+  const expected = runPlain(plain, [drawn]);
+  if (showResult(runPlain(watched, [drawn])) !== showResult(expected) || expected.unfounded) return false;
+  if (!expected.failed && /not UTF-8|FOREIGN KEY/.test(describeAnswer(answer))) {
+    expect(holdsOtherText(plain) || plain.pragma("foreign_key_check", { simple: true }) !== undefined).toBe(true);
+    return false;
+  }
+  const told = "result" in answer ? resultsOf(answer).map(showResult) : "a failure";
+  expect(told, describeAnswer(answer)).toEqual(expected.failed ? "a failure" : expected.results.map(showResult));
+  if (voteOf(answer) === "yes") expect(bench.commit(transaction)).toEqual([{ kind: "applied", outcome: "ok" }]);
+  return true;
+}
+
+const wideSeeds = Array.from({ length: byTier({ quick: runs, ci: 4 * runs, soak: runs }) }, (_, at) => first + at);
+
+test.for(wideSeeds)("single rows of many tables are written as plain SQLite writes them: seed %i", (seed) => {
+  const dice = new Dice(seed);
+  const shape = wideShape(dice, 10);
+  const opened = openAll(shape, "cheapest");
+  if (opened === null) return;
+  const { bench, plain, watched } = opened;
+  const story = [shape.script];
+  try {
+    for (let number = 1; number <= 120; number += 1) {
+      const drawn = randomStatement(dice, shape);
+      story.push(`${drawn.statement} -- ${drawn.parameters.map(show).join(", ")}`);
+      if (!expectSameOutcome(opened, id(number), drawn)) return;
+    }
+    compare(bench, plain, "at the end");
+  } catch (error) {
+    throw new Error(story.join("\n"), { cause: error });
+  } finally {
+    bench.close();
+    plain.close();
+    watched.close();
   }
 });

@@ -20,6 +20,7 @@ import {
   type Table,
 } from "../statements/schema.ts";
 import { isSymbol, nameOf, quoteName, quoteText, tokensOf } from "../../../sql/tokens.ts";
+import { failureOfTriggers } from "./trigger-trial.ts";
 
 /** What an application is told. SQLite takes no expression here before 3.47, so it names no row. */
 function refusal(table: string): string {
@@ -76,10 +77,12 @@ export function installGuards(
   const tables = [...used].flatMap((id) => schema.tables.get(id) ?? []);
   const wanted = new Map([...tables.flatMap((table) => [...triggersOf(schema, table)]), ...(ofParts ?? [])]);
   const found = guardsIn(db);
-  for (const [name, sql] of found) if (wanted.get(name) !== sql) db.exec(`DROP TRIGGER main.${quoteName(name)}`);
+  const preceded = precededGuardsIn(db);
+  const isKept = (name: string): boolean => wanted.get(name) === found.get(name) && !preceded.has(name);
+  for (const name of found.keys()) if (!isKept(name)) db.exec(`DROP TRIGGER main.${quoteName(name)}`);
   if (ofParts === null) replacePartTables(db, new Map());
   if (!hasHeld(db)) db.exec(HELD);
-  for (const [name, sql] of wanted) if (found.get(name) !== sql) db.exec(sql);
+  for (const [name, sql] of wanted) if (!isKept(name)) db.exec(sql);
   return used;
 }
 
@@ -129,6 +132,17 @@ function guardsIn(db: Database.Database): Map<string, string> {
   return new Map(rows.all().map(({ name, sql }) => [name, sql]));
 }
 
+/**
+ * nemcon's triggers that are older than one of the application's on their table. SQLite fires the newest first, and after
+ * OR FAIL it keeps a row for which the older ones have not fired.
+ */
+function precededGuardsIn(db: Database.Database): Set<string> {
+  const sql = `SELECT name FROM main.sqlite_schema AS guard JOIN (
+      SELECT tbl_name AS owner, max(rowid) AS newest FROM main.sqlite_schema WHERE type = 'trigger' AND NOT (${GUARDS}) GROUP BY 1
+    ) ON owner = tbl_name COLLATE NOCASE AND newest > guard.rowid WHERE ${GUARDS}`;
+  return new Set(db.prepare<[], string>(sql).pluck().all());
+}
+
 export function hasHeld(db: Database.Database): boolean {
   return db.prepare("SELECT 1 FROM main.sqlite_schema WHERE name = 'nemcon_held'").get() !== undefined;
 }
@@ -149,7 +163,16 @@ function triggersOf(schema: Schema, table: Table): Map<string, string> {
       `CREATE TRIGGER ${quoteName(name)} BEFORE ${event} ON ${quoteName(table.name)} BEGIN ${countingSql(table.id)}; END`,
     );
   }
-  if (!table.isGuarded) return triggers;
+  const guards = table.isGuarded ? guardsOf(schema, table) : new Map<string, string>();
+  // Without guards, an outside write to a prepared row is still detected.
+  if (failureOfTriggers(table, [HELD], guards.values()) === null)
+    for (const [name, sql] of guards) triggers.set(name, sql);
+  return triggers;
+}
+
+/** The triggers that refuse writes, by name. */
+function guardsOf(schema: Schema, table: Table): Map<string, string> {
+  const triggers = new Map<string, string>();
   const add = (when: string, event: string, conditions: readonly string[]): void => {
     if (conditions.length === 0) return;
     const name = `nemcon_guard_${when}_${event}_${table.id}`.toLowerCase();
@@ -176,9 +199,14 @@ function triggersOf(schema: Schema, table: Table): Map<string, string> {
  * SQLite refuses DROP COLUMN if a trigger is left with a name that it can't resolve. So the condition becomes a subquery
  * of one that has NULLs under the same names. SQLite resolves a name from the inside out, and tries the trigger's own OLD
  * and NEW at the innermost level: a NULL is found only once its column is gone, and equals nothing that is held.
+ *
+ * @param unqualified the columns that the condition names without a row, as an index's expression does
  */
-export function outlivingColumns(table: Table, condition: string): string {
+export function outlivingColumns(table: Table, condition: string, unqualified: readonly number[] = []): string {
   const tokens = tokensOf(condition);
+  const lone = unqualified.map((at) => `NULL AS ${quoteName(table.columns[at]?.name ?? "")}`);
+  // These get a level of their own, since the rows further out have the same names.
+  const inner = lone.length === 0 ? condition : `(SELECT (SELECT ${condition}) FROM (SELECT ${lone.join(", ")}))`;
   const rows = ["old", "new", "r"].flatMap((row) => {
     const named = tokens.filter((_, at) => isSymbol(tokens[at - 1], ".") && nameOf(tokens[at - 2]) === row);
     // A column of the primary key can't be dropped.
@@ -187,7 +215,7 @@ export function outlivingColumns(table: Table, condition: string): string {
       .map(({ name }) => `NULL AS ${quoteName(name)}`);
     return nulls.length === 0 ? [] : [`(SELECT ${nulls.join(", ")}) AS ${row}`];
   });
-  return rows.length === 0 ? condition : `(SELECT (SELECT ${condition}) FROM ${rows.join(", ")})`;
+  return rows.length === 0 ? inner : `(SELECT (SELECT ${inner}) FROM ${rows.join(", ")})`;
 }
 
 /** A value of the row, and how it compares. */
@@ -243,10 +271,18 @@ function neededKeys(schema: Schema, table: Table, isUpdate: boolean): string[] {
     const old = partsOf(table, "OLD", columns, collationsOf(key, table));
     const held = isHeld(neededSpace(key), old, comparisonFor(schema, key));
     if (!isUpdate) return held;
-    const isChanged = partsOf(table, "NEW", columns, []).map(({ sql }, at) => `${old[at]?.sql} IS NOT ${sql}`);
+    const isChanged = columns.map((_, part) => differsInKey(table, key, part, "OLD"));
     return `((${isChanged.join(" OR ")}) AND ${held})`;
   });
   return [...new Set(conditions)];
+}
+
+/** The condition that a row and the new one differ in a column of a parent key, as that key's index compares them. */
+function differsInKey(table: Table, key: ForeignKey, part: number, row: "OLD" | "r"): string {
+  const column = table.columns[columnAt(table, key.parentColumns[part] ?? "")];
+  const name = quoteName(column?.name ?? "");
+  const collation = key.collations?.[part] ?? column?.collation;
+  return `${row}.${name} IS NOT NEW.${name}${collation === column?.collation ? "" : ` COLLATE ${collation}`}`;
 }
 
 /**
@@ -259,7 +295,7 @@ function replacedParents(schema: Schema, table: Table): string[] {
   const conditions = referencesTo(table).flatMap((key) => {
     const columns = key.parentColumns.map((parent) => columnAt(table, parent));
     const there = partsOf(table, "r", columns, collationsOf(key, table));
-    const isOther = columns.map((at) => `${name("r", at)} IS NOT ${name("NEW", at)}`).join(" OR ");
+    const isOther = columns.map((_, part) => differsInKey(table, key, part, "r")).join(" OR ");
     return table.unique
       .filter((index) => !index.isPartialOrExpression && !isParentIndex(key, table, index))
       .map((index) => {

@@ -46,6 +46,11 @@ export class PartCapture {
     this.refusal = why === undefined ? null : `This file takes no parts. ${why}`;
   }
 
+  /** The most columns of a key. */
+  get width(): number {
+    return Math.max(1, ...this.tables.map((table) => keyNames(table).length));
+  }
+
   /** SQL for a JSON array of all that a request can change without a trigger. */
   get versionsSql(): string {
     return `json_array(${[HEADER, ...this.indexes.map(({ version }) => version)].map((query) => `(${query})`).join()})`;
@@ -74,14 +79,13 @@ export class PartCapture {
 
   /** Creates the tables, and writes the queries. @param db within a write transaction @returns the triggers, by name */
   install(db: Database.Database): ReadonlyMap<string, string> {
-    const width = Math.max(1, ...this.tables.map((table) => keyNames(table).length));
-    replacePartTables(db, partTables(width));
+    replacePartTables(db, partTables(this.width));
     db.exec("DELETE FROM nemcon_part_open; DELETE FROM nemcon_part_keys; DELETE FROM nemcon_part_sql");
     const insert = db.prepare("INSERT INTO nemcon_part_sql VALUES (?, ?, ?)");
     insert.run(HEADING, null, this.headingQuery);
     for (const [number, table] of this.tables.entries())
       insert.run(number, tableSpace(table.id), this.rowsQuery(table));
-    return partTriggers(this.tables, width);
+    return partTriggers(this.tables, this.width);
   }
 
   private get headingQuery(): string {

@@ -5,11 +5,11 @@ import { quoteName, quoteText } from "../../../sql/tokens.ts";
 import { writeCountKey } from "../outside/guard-triggers.ts";
 import { tableOf } from "../rows/images.ts";
 import { changedAt, type Changes, type RowChange } from "../rows/redo.ts";
-import { keyNames, type Image } from "../rows/rows.ts";
+import { hasKeySql, type Image } from "../rows/rows.ts";
 import type { Table } from "../statements/schema.ts";
 import { HEADING, type PartCapture } from "./capture.ts";
 import { FLUSH_INDEXES } from "./indexes.ts";
-import { ALL_TABLES } from "./triggers.ts";
+import { ALL_TABLES, writeTriggers } from "./triggers.ts";
 import { literalOf } from "./values.ts";
 
 export const WRITE_COUNT = `SELECT coalesce((SELECT value FROM main.nemcon_meta WHERE key = ${quoteText(writeCountKey(ALL_TABLES))}), '0')`;
@@ -48,8 +48,12 @@ export function scriptOf(capture: PartCapture, request: string, earlier: Changes
 function puttingBack(capture: PartCapture, { rows, marks, signatures }: Changes): string[] {
   const { schema, tables } = capture;
   const changed = tables.filter(({ id }) => signatures.has(id));
-  // The rows already have what these triggers did. The file never lacks them, since the transaction is rolled back.
+  // The rows already have what these triggers did. The rollback restores the dropped triggers.
   const triggers = changed.flatMap((table) => table.triggers);
+  // SQLite fires the newest trigger first, and after OR FAIL no further one. So nemcon's triggers are created again too.
+  const own = changed
+    .filter((table) => table.triggers.some(({ isAfter }) => isAfter))
+    .flatMap((table) => [...writeTriggers(table, tables.indexOf(table), capture.width)]);
   const [deletes, updates, inserts]: [string[], string[], string[]] = [[], [], []];
   for (const row of rows) {
     const table = tableOf(schema, row);
@@ -76,16 +80,13 @@ function puttingBack(capture: PartCapture, { rows, marks, signatures }: Changes)
     ]),
     "PRAGMA defer_foreign_keys = OFF",
     ...triggers.map(({ sql }) => sql),
+    ...own.flatMap(([name, sql]) => [`DROP TRIGGER main.${name}`, sql]),
     `UPDATE nemcon_part_open SET start = start || coalesce((SELECT group_concat(';earlier-' || line, '') FROM (${lines})), '')`,
   ];
 }
 
 function hasKeyOf(table: Table, { key }: RowChange): string {
-  return keyNames(table)
-    .map(
-      (name, at) => `${quoteName(name)} = ${literalOf(key[at] ?? null)} COLLATE ${table.keyCollations[at] ?? "BINARY"}`,
-    )
-    .join(" AND ");
+  return hasKeySql(table, key.map(literalOf));
 }
 
 function storedNames({ stored, columns }: Table): string[] {

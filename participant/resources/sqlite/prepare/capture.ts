@@ -1,12 +1,14 @@
 /** Which rows a statement touches: TEMP triggers on every table call a function with old and new keys. */
 
+import { isUtf8 } from "node:buffer";
 import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
+import { refused } from "../../../sql/refusal.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { valuesHeld } from "../rows/held.ts";
 import { isSameImage } from "../rows/images.ts";
 import { keyColumnsOf, type PartialRow, searchesOfInsert, type RowStep } from "../rows/key-searches.ts";
-import { type FullRow, keyNames, type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
+import { type FullRow, hasKeySql, keyNames, type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
 import { BranchSize, checkRowCount, LARGE_ROW_BYTES } from "../rows/size.ts";
 import type { Search } from "../statements/conditions.ts";
 import type { Schema, Table, UniqueIndex } from "../statements/schema.ts";
@@ -76,7 +78,8 @@ export class Capture {
       });
     };
     for (const { event } of EVENTS) define(`nemcon_${event}`, (captured, values) => this.note(captured, event, values));
-    define("nemcon_take", ({ table }, [place, ...values]) => {
+    define("nemcon_take", ({ table }, [place, texts, ...values]) => {
+      checkTexts(table, texts);
       this.taken.push({ table, index: table.unique[Number(place)] as UniqueIndex, values });
     });
     define("nemcon_try", (captured, values) => {
@@ -108,6 +111,7 @@ export class Capture {
 
   private note(captured: Captured, event: string, values: SqlValue[]): void {
     const { table } = captured;
+    checkTexts(table, values.pop());
     const bytes = Number(values.pop());
     const { key, row } = rowIn(captured, values, 0);
     const end = values.length - captured.fingerprinted.length;
@@ -133,13 +137,36 @@ export class Capture {
   replaced(committed: Rows): { readonly table: Table; readonly key: RowKey }[] {
     return this.taken.flatMap(({ table, index, values }) => {
       const equal = index.terms.map((term, at) => `${term} = ? COLLATE ${index.collations[at]}`);
-      const sql = `SELECT ${keyNames(table).map(quoteName).join()} FROM main.${quoteName(table.name)} WHERE ${[...equal, index.condition].join(" AND ")}`;
+      const sql = `SELECT ${keyTextsSql(table, [""])}, ${keyNames(table).map(quoteName).join()} FROM main.${quoteName(table.name)} WHERE ${[...equal, index.condition].join(" AND ")}`;
       return committed
         .prepare(sql)
         .all(...values)
-        .map((key) => ({ table, key }));
+        .map(([texts, ...key]) => {
+          checkTexts(table, texts);
+          return { table, key };
+        });
     });
   }
+}
+
+/** SQL for the bytes of the texts among these values, or NULL. The driver would replace bytes of a text that are not UTF-8. */
+function textsSql(values: readonly string[]): string {
+  const texts = values.map((value) => `iif(typeof(${value}) = 'text', ${value} || ' ', '')`);
+  return `CAST(nullif(${texts.join(" || ")}, '') AS BLOB)`;
+}
+
+/** @param prefixes of the names of each row's columns */
+function keyTextsSql(table: Table, prefixes: readonly string[]): string {
+  if (table.rowid !== null) return "NULL";
+  return textsSql(prefixes.flatMap((prefix) => keyNames(table).map((name) => prefix + quoteName(name))));
+}
+
+/** A key with replaced bytes would name no row, or another one. @param texts the value of `textsSql` @throws Refusal */
+function checkTexts(table: Table, texts: SqlValue | undefined): void {
+  if (texts instanceof Uint8Array && !isUtf8(texts))
+    throw refused(
+      `A changed row of ${table.name} has a key with text that is not UTF-8, which nemcon can't record. Store such bytes as a BLOB, or correct the text first.`,
+    );
 }
 
 export function raise(highest: Map<string, bigint>, table: string, id: bigint): void {
@@ -170,16 +197,24 @@ function triggersOf({ table, columns, fingerprinted }: Captured, position: numbe
       ...(rows[0] === "old" ? met : []),
     ].join();
   const bytes = sumOf(table.stored.map((at) => `coalesce(octet_length(new.${nameAt(at)}), 0)`));
-  const isNew = key.map((column) => `${column} = new.${column}`).join(" AND ");
+  const isNew = hasKeySql(
+    table,
+    key.map((column) => `new.${column}`),
+  );
+  const textsOf = (rows: readonly string[]): string =>
+    keyTextsSql(
+      table,
+      rows.map((row) => `${row}.`),
+    );
   const takes = valuesHeld(table).map(
     (index) =>
-      `SELECT nemcon_take(${[position, table.unique.indexOf(index), ...index.terms].join()}) FROM ${name} WHERE ${isNew} AND ${index.condition};`,
+      `SELECT nemcon_take(${[position, table.unique.indexOf(index), textsSql(index.terms), ...index.terms].join()}) FROM ${name} WHERE ${isNew} AND ${index.condition};`,
   );
   return [
     `CREATE TEMP TRIGGER nemcon_try_${position} BEFORE INSERT ON ${name} WHEN nemcon_watches_inserts() BEGIN SELECT nemcon_try(${valuesOf(["new"])}); END`,
     ...EVENTS.map(
       ({ event, rows }) =>
-        `CREATE TEMP TRIGGER nemcon_${event}_${position} AFTER ${event} ON ${name} WHEN nemcon_${event}(${valuesOf(rows)}, ${event === "DELETE" ? 0 : bytes}) BEGIN SELECT 1; ${event === "DELETE" ? "" : takes.join(" ")} END`,
+        `CREATE TEMP TRIGGER nemcon_${event}_${position} AFTER ${event} ON ${name} WHEN nemcon_${event}(${valuesOf(rows)}, ${event === "DELETE" ? 0 : bytes}, ${textsOf(rows)}) BEGIN SELECT 1; ${event === "DELETE" ? "" : takes.join(" ")} END`,
     ),
   ];
 }

@@ -38,7 +38,7 @@ import { parseSavepoint } from "../statements/savepoint.ts";
 import { nativeResultOf, revealsRowids } from "./run.ts";
 import { type Analysis, bindings } from "../statements/analysis.ts";
 import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
-import type { ForeignKey, Schema, Table } from "../statements/schema.ts";
+import { type ForeignKey, isRowKeyIndex, type Schema, type Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import type { WorkConnection } from "./connection.ts";
@@ -492,5 +492,5 @@ function sourced(sources: readonly Source[], bound: Bound, given: readonly SqlVa
 
 /** Whether the point's values are the row's own key. */
 function isRowKey({ table, index }: Point): boolean {
-  return index === null || (table.rowid === null && index.columns.join() === table.key.join());
+  return index === null || isRowKeyIndex(table, index);
 }

@@ -115,7 +115,10 @@ export function locksOfPoint(rows: Rows, point: Point): Lock[] {
     "share",
     key === undefined ? null : PRESENT,
   );
-  return key === undefined ? [lock] : [lock, rowLock(table.id, rowKeyText(table, key), "share")];
+  if (key === undefined) return [lock];
+  // The driver replaces bytes that are not UTF-8, and such a key names no row.
+  const isExact = !key.some((value) => typeof value === "string" && value.includes("\uFFFD"));
+  return [lock, isExact ? rowLock(table.id, rowKeyText(table, key), "share") : tableLock(table.id, "read")];
 }
 
 const keyQueries = new WeakMap<object, string>();

@@ -12,6 +12,7 @@ import {
   columnAt,
   type ForeignKey,
   hasHiddenRowid,
+  isRowKeyIndex,
   type Schema,
   type Table,
   type UniqueIndex,
@@ -45,8 +46,7 @@ export function leavingSpace({ parent, parentColumns }: ForeignKey): string {
 /** The unique indexes beside the row's own key. */
 export function valuesHeld(table: Table): UniqueIndex[] {
   return table.unique.filter(
-    ({ name, columns, isPartialOrExpression }) =>
-      name !== "rowid" && (isPartialOrExpression || table.rowid !== null || columns.join() !== table.key.join()),
+    (index) => index.name !== "rowid" && (index.isPartialOrExpression || !isRowKeyIndex(table, index)),
   );
 }
 

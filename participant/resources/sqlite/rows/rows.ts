@@ -82,6 +82,17 @@ export function equals(names: readonly string[]): string {
   return names.map((name) => `${quoteName(name)} = ?`).join(" AND ");
 }
 
+/**
+ * The condition that finds a row by its key. A PRIMARY KEY clause may have other collations than its columns.
+ *
+ * @param values SQL for the key's values; default: parameters
+ */
+export function hasKeySql(table: Table, values: readonly string[] = []): string {
+  return keyNames(table)
+    .map((name, at) => `${quoteName(name)} = ${values[at] ?? "?"} COLLATE ${table.keyCollations[at] ?? "BINARY"}`)
+    .join(" AND ");
+}
+
 /** In images, or in the key of a lock; what other generated columns hold need not be exact. */
 function isKept(table: Table, at: number): boolean {
   return table.columns[at]?.generated === false || table.unique.some((index) => index.columns.includes(at));
@@ -173,7 +184,7 @@ export class Rows {
   /** A replacement character is either the user's own or the driver's, for bytes that are not UTF-8. */
   private checkText(table: Table, at: number, key: RowKey, value: string): void {
     const column = quoteName(table.columns[at]?.name ?? "");
-    const sql = `SELECT CAST(${column} AS BLOB) FROM main.${quoteName(table.name)} WHERE ${equals(keyNames(table))}`;
+    const sql = `SELECT CAST(${column} AS BLOB) FROM main.${quoteName(table.name)} WHERE ${hasKeySql(table)}`;
     const [bytes] = this.prepare(sql).get(...key) ?? [];
     if (bytes instanceof Uint8Array && Buffer.from(value, "utf8").equals(bytes)) return;
     throw refused(
@@ -218,7 +229,7 @@ export class Rows {
     const row = `(${[...columns, ""].map(() => "?").join()})`;
     const sql =
       size === 1
-        ? `UPDATE ${aborting(table)} main.${name} SET ${columns.map((column) => `${column} = ?`).join()} WHERE ${equals(keyNames(table))}`
+        ? `UPDATE ${aborting(table)} main.${name} SET ${columns.map((column) => `${column} = ?`).join()} WHERE ${hasKeySql(table)}`
         : `UPDATE main.${name} SET ${columns.map((column, at) => `${column} = nemcon_new.column${at + 1}`).join()} FROM (VALUES ${Array.from({ length: size }, () => row).join()}) AS nemcon_new WHERE ${name}.${quoteName(table.rowid ?? "")} = nemcon_new.column${columns.length + 1}`;
     const update = this.prepare(sql);
     updates.set(which, update);
@@ -229,7 +240,7 @@ export class Rows {
     const known = this.tables.get(table);
     if (known !== undefined) return known;
     const from = `main.${quoteName(this.prefix + table.name)}`;
-    const where = `WHERE ${equals(keyNames(table))}`;
+    const where = `WHERE ${hasKeySql(table)}`;
     const columns = table.columns.map((column) => quoteName(column.name)).join(", ");
     const names = table.stored.map((at) => table.columns[at]?.name ?? "");
     const all = isNamedApart(table) ? [table.rowid ?? "", ...names] : names;

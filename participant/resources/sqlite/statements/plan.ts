@@ -8,7 +8,7 @@ import { type Operand, operandOf } from "./comparisons.ts";
 import type { Pattern } from "./point.ts";
 import { indexOfParameter } from "./parameters.ts";
 import type { Analysis } from "./analysis.ts";
-import { type Column, containsTokens, type Schema, type Table } from "./schema.ts";
+import { type Column, type Schema, type Table } from "./schema.ts";
 import { type Statement, targetAt } from "./statement.ts";
 import {
   columnNameOf,
@@ -97,10 +97,7 @@ export function planOf(statement: Statement, analysis: Analysis, schema: Schema,
     return { kind: "select", table, pattern, isAggregate };
   }
   if (tokens.filter((token) => isWord(token, "SELECT")).length > 0) return null;
-  // What a write would evaluate or set off besides, a SELECT does not.
-  if (table.triggers.length > 0 || table.evaluates) return null;
-  // Whether a row was left alone tells what else was there.
-  if (table.tokens.some((token) => isWord(token, "IGNORE"))) return null;
+  if (!table.isPlannable || table.triggers.length > 0) return null;
   const depths = depthsOf(tokens);
   const at = (word: string, from = 0): number =>
     tokens.findIndex((token, index) => index >= from && depths[index] === 0 && isWord(token, word));
@@ -203,12 +200,15 @@ function insertOf({ statement, table, end, at, returning, depths }: Clauses): Pl
   const named = columnsOfInsert(statement, table);
   const tuple = operandsOf(tokens, depths, values + 1, conflict === -1 ? end : conflict);
   if (named === null || tuple === null || named.length !== tuple.length) return null;
-  const operands = table.columns.map((column, at) => tuple[named.indexOf(at)] ?? defaultOf(column));
+  // SQLite ignores the default of a rowid.
+  const operands = table.columns.map(
+    (column, at) => tuple[named.indexOf(at)] ?? (at === table.rowidColumn ? { value: null } : defaultOf(column)),
+  );
   if (!operands.every((operand) => operand !== null)) return null;
   const insert = { kind: "insert", table, values: operands, returning } as const;
   const id = operands[table.rowidColumn ?? -1];
   if (table.rowid !== null && (id === undefined || ("value" in id && id.value === null))) {
-    if (conflict !== -1 || containsTokens(table.tokens, "ON", "CONFLICT")) return null;
+    if (conflict !== -1) return null;
     const sql = `SELECT max(${quoteName(table.rowid)}) FROM main.${quoteName(table.name)}`;
     return { ...insert, sql, sources: [], sets: null, isAutomatic: true };
   }

@@ -4,7 +4,18 @@ import { createHash } from "node:crypto";
 import type Database from "better-sqlite3";
 import { isUncomputable } from "./failure.ts";
 import { listAt } from "../../../../runtime/sql/index.ts";
-import { type Token, isSymbol, isWord, namesIn, quoteName, quoteText, sqlOf, tokensOf } from "../../../sql/tokens.ts";
+import {
+  type Token,
+  columnNameOf,
+  isSymbol,
+  isWord,
+  namesIn,
+  quoteName,
+  quoteText,
+  sqlOf,
+  tokensOf,
+} from "../../../sql/tokens.ts";
+import { isPlannableIndex, isPlannableTable } from "./plannable.ts";
 import { parseTrigger, type Trigger } from "./triggers.ts";
 import { type Indexing, indexingOf, mayStoreIn, parseVirtualTable, type VirtualTable } from "./virtual-tables.ts";
 
@@ -70,8 +81,8 @@ export interface Table {
   readonly primaryCollations: readonly Collation[];
   readonly autoincrement: boolean;
   readonly strict: boolean;
-  /** Whether a write evaluates expressions of the schema, which may fail: CHECK, generated columns, indexes on expressions and partial ones. */
-  readonly evaluates: boolean;
+  /** Whether a planned write handles each clause of its definition and of its indexes (plannable.ts). */
+  readonly isPlannable: boolean;
   readonly unique: readonly UniqueIndex[];
   /** The columns with which an index begins. */
   readonly leading: readonly number[];
@@ -160,6 +171,15 @@ function isGuard(trigger: string): boolean {
 /** Whether the table has a rowid beside its declared primary key. */
 export function hasHiddenRowid({ rowid, rowidColumn, primaryCollations }: Table): boolean {
   return rowid !== null && rowidColumn === null && primaryCollations.length > 0;
+}
+
+/** Whether the index is the key of a table WITHOUT ROWID, or holds the same rows equal. */
+export function isRowKeyIndex(
+  table: Table,
+  { columns, collations }: Pick<UniqueIndex, "columns" | "collations">,
+): boolean {
+  const { rowid, key, keyCollations } = table;
+  return rowid === null && columns.join() === key.join() && collations.join() === keyCollations.join();
 }
 
 export function firesInBranches({ indexTriggers }: Schema, trigger: string): boolean {
@@ -299,10 +319,9 @@ function readTable(
     primaryCollations: read.find(({ origin, custom }) => origin === "pk" && custom === null)?.index.collations ?? [],
     autoincrement: tokens.some((token) => isWord(token, "AUTOINCREMENT")),
     strict,
-    evaluates:
-      tokens.some((token) => isWord(token, "CHECK")) ||
-      columns.some((column) => column.generated) ||
-      everyIndex.some(({ isPartialOrExpression }) => isPartialOrExpression),
+    isPlannable:
+      isPlannableTable(tokens) &&
+      own.every(({ type, sql }) => type !== "index" || sql === null || isPlannableIndex(tokensOf(sql))),
     leading: everyIndex.flatMap((index) => index.columns.slice(0, 1)),
     unique: read.map(({ index }) => index),
     foreignKeys: foreign,
@@ -419,7 +438,7 @@ function readIndex(
   const read = all<IndexColumnRow>(db, `PRAGMA main.index_xinfo(${quoteName(row.name)})`);
   const parts = read.filter((part) => part.key === 1);
   const definition = entries.find(({ type, name }) => type === "index" && name === row.name)?.sql ?? "";
-  const tokens = withPlainStrings(tokensOf(definition), columns);
+  const tokens = withPlainStrings(withoutQualifiers(tokensOf(definition)), columns);
   const { items, end } = listAt(tokens, tokens.findIndex((token) => isSymbol(token, "(")) + 1);
   const named = namesIn([...items.flat(), ...tokens.slice(end)]);
   const isInput = ({ name }: Column, at: number): boolean =>
@@ -437,6 +456,15 @@ function readIndex(
       condition: row.partial === 1 ? `(${sqlOf(tokens.slice(end + 2))})` : "1",
     },
   };
+}
+
+/** An index's condition may name its table and schema, but the table has an alias wherever nemcon uses the condition. */
+function withoutQualifiers(tokens: readonly Token[]): Token[] {
+  return tokens.flatMap((token, at): Token[] => {
+    if (isSymbol(token, ".") || isSymbol(tokens[at + 1], ".")) return [];
+    // After a dot, SQLite takes a string or a keyword for a name too.
+    return isSymbol(tokens[at - 1], ".") ? [{ ...token, kind: "quoted", text: quoteName(token.value) }] : [token];
+  });
 }
 
 /** In a stored schema, SQLite takes a double-quoted name that it can't resolve for a string. In a statement it does not. */
@@ -502,6 +530,16 @@ function withParentColumns(key: ForeignKey, parent: Table | undefined): ForeignK
     collations: parent.primaryCollations,
     parentColumns: positions.map((at) => parent.columns[at]?.name.toLowerCase() ?? ""),
   };
+}
+
+/** A column's DEFAULT as an expression of a statement. @param declared as SQLite lists it: without its parentheses */
+export function defaultSql(declared: string): string {
+  const tokens = tokensOf(declared);
+  const [first] = tokens;
+  if (first === undefined || tokens.length > 1) return `(${sqlOf(tokens)})`;
+  // SQLite takes a lone name after DEFAULT for a text.
+  const isName = columnNameOf(first) !== null && !isWord(first, "TRUE", "FALSE");
+  return isName ? quoteText(first.kind === "word" ? first.text : first.value) : first.text;
 }
 
 export function isNumeric(column: Column | undefined): boolean {

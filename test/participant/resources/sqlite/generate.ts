@@ -1,4 +1,7 @@
-/** Random schemas and random SQL against them, from a seed: every feature of a table that changes what a row is or what a change does. */
+/**
+ * Random schemas and random SQL against them, from a seed. The schemas follow SQLite's grammar of CREATE TABLE, CREATE INDEX
+ * and CREATE TRIGGER, clause by clause.
+ */
 
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 
@@ -39,6 +42,12 @@ interface TableShape {
   readonly unique: readonly (readonly string[])[];
   /** Keys come from the statement and are never left to SQLite: then the order of branches can't change them. */
   readonly isExplicit: boolean;
+  /** What its rowid is: an INTEGER PRIMARY KEY, or hidden. Absent: it has none, or no statement names it. */
+  readonly rowid?: "integer" | "autoincrement" | "hidden";
+  /** The columns that store a text as it is. */
+  readonly texts?: readonly string[];
+  /** The lists of columns that a foreign key may name. SQLite needs an index with the columns' own collations for those. */
+  readonly referable?: readonly (readonly string[])[];
 }
 
 export interface Shape {
@@ -46,6 +55,12 @@ export interface Shape {
   readonly largest: bigint;
   readonly script: string;
   readonly tables: readonly TableShape[];
+  /** The share of values that are texts which some collation holds equal. Default: none beyond the usual. */
+  readonly spellings?: number;
+  /** The share of values that are texts which are not UTF-8. Default: none. */
+  readonly brokenTexts?: number;
+  /** Most statements insert one row, or name one by its key. */
+  readonly hasSingleRows?: boolean;
 }
 
 export interface RandomStatement {
@@ -55,125 +70,245 @@ export interface RandomStatement {
 
 /** @param explicit keys of all tables come from statements */
 export function randomShape(dice: Dice, explicit = false): Shape {
+  return shapeOf(dice, 1 + dice.below(3), 0.45, explicit);
+}
+
+/** Many tables, for statements on one row each. A clause is drawn too seldom to meet its values in a few schemas. */
+export function wideShape(dice: Dice, count: number): Shape {
+  return { ...shapeOf(dice, count, 0.8, false), spellings: 0.6, brokenTexts: 0.15, hasSingleRows: true };
+}
+
+/** @param plainShare the share of tables without a clause that `Rarely` decides on */
+function shapeOf(dice: Dice, count: number, plainShare: number, explicit: boolean): Shape {
   const tables: TableShape[] = [];
   const script: string[] = [];
-  const count = 1 + dice.below(3);
+  const extra: string[] = [];
+  const stamped: TableShape[] = [];
   for (let at = 0; at < count; at += 1) {
-    const { shape, ddl } = randomTable(dice, `t${at}`, tables, explicit);
+    // One clause that keeps a table from being planned would hide what all its other clauses do to a plan.
+    const rarely: Rarely = dice.chance(plainShare) ? () => false : (share) => dice.chance(1.5 * share);
+    const { shape, ddl } = randomTable(dice, rarely, `t${at}`, tables, explicit);
     tables.push(shape);
     script.push(ddl);
+    extra.push(...indexes(dice, rarely, shape), ...triggers(dice, rarely, shape));
+    if (rarely(0.25)) stamped.push(shape);
   }
-  script.push("CREATE TABLE log(id INTEGER PRIMARY KEY, what, value)");
-  for (const table of tables) script.push(...extras(dice, table));
+  script.push("CREATE TABLE log(id INTEGER PRIMARY KEY, what, value)", ...extra);
   // No setting of plain SQLite has both: see `openPlain`.
-  if (!hasDeleteTrigger(script.join())) for (const table of tables) script.push(...stamps(dice, table));
-  const drawsAtRandom = /\bid INTEGER PRIMARY KEY(?! AUTOINCREMENT)/.test(script.slice(0, count).join());
-  return { largest: drawsAtRandom ? 2n ** 62n : 2n ** 63n - 1n, script: script.join(";\n"), tables };
+  if (!hasDeleteTrigger(script.join())) for (const table of stamped) script.push(...stamps(dice, table));
+  const drawsAtRandom = tables.some(({ rowid }) => rowid === "integer");
+  return {
+    largest: drawsAtRandom ? 2n ** 62n : 2n ** 63n - 1n,
+    script: script.join(";\n"),
+    tables,
+    spellings: dice.one([0, 0.2, 0.5]),
+  };
+}
+
+/** Whether a table gets a clause that makes SQLite evaluate or resolve something at a write. */
+type Rarely = (share: number) => boolean;
+
+/** A name in any of the ways in which a definition may write it. */
+function spelled(dice: Dice, name: string): string {
+  return dice.chance(0.7) ? name : dice.one([`"${name}"`, `[${name}]`, `\`${name}\``]);
+}
+
+function collate(dice: Dice, share = 0.4): string {
+  return dice.chance(share) ? ` COLLATE ${dice.one(["NOCASE", "NOCASE", '"nocase"', "RTRIM", "BINARY"])}` : "";
+}
+
+function order(dice: Dice): string {
+  return dice.one(["", "", "", " ASC", " DESC"]);
+}
+
+function indexedColumns(dice: Dice, names: readonly string[]): string {
+  return names.map((name) => `${spelled(dice, name)}${collate(dice, 0.5)}${order(dice)}`).join(", ");
+}
+
+function named(dice: Dice): string {
+  return dice.chance(0.15) ? `CONSTRAINT ${dice.one(["rule", '"check"', "'on conflict'"])} ` : "";
+}
+
+function onConflict(dice: Dice, rarely: Rarely, share: number): string {
+  return rarely(share) ? ` ON CONFLICT ${dice.one(["ABORT", "FAIL", "IGNORE", "REPLACE"])}` : "";
+}
+
+const DEFAULTS = ["0", "7", "-2", "+3", "0x04", "1.5", "'b'", "'5'", "x'61'", "NULL", "TRUE", "word", '"B"'];
+const COMPUTED_DEFAULTS = ["(random() % 1)", "(1 + 1 -- two\n)", "('a' || ' ')", "(CURRENT_DATE IS NULL)"];
+
+function defaultClause(dice: Dice, share: number): string {
+  return dice.chance(share) ? ` DEFAULT ${dice.one([...DEFAULTS, ...COMPUTED_DEFAULTS])}` : "";
+}
+
+interface PrimaryKey {
+  readonly key: readonly string[];
+  readonly rowid: TableShape["rowid"];
+  readonly columns: readonly string[];
+  readonly constraints: readonly string[];
+}
+
+function primaryKey(dice: Dice, rarely: Rarely, type: (column: string) => string, explicit: boolean): PrimaryKey {
+  const kinds = ["integer", "without", "without"] as const;
+  const kind = dice.one(
+    explicit ? kinds : [...kinds, "without", "none", "integer", "autoincrement", "hidden", "hidden"],
+  );
+  if (kind === "none") return { key: [], rowid: "hidden", columns: [], constraints: [] };
+  const conflict = onConflict(dice, rarely, 0.15);
+  const id = spelled(dice, "id");
+  if (kind === "integer" || kind === "autoincrement") {
+    const column = `${id} INTEGER${dice.chance(0.4) ? ` DEFAULT ${dice.one(["0", "0", "2", "NULL", "'b'"])}` : ""}`;
+    const key = { key: ["id"], rowid: kind as TableShape["rowid"] };
+    const counts = kind === "autoincrement" ? " AUTOINCREMENT" : "";
+    return dice.chance(0.7)
+      ? { ...key, columns: [`${column} PRIMARY KEY${conflict}${counts}`], constraints: [] }
+      : { ...key, columns: [column], constraints: [`PRIMARY KEY (${id}${order(dice)}${counts})${conflict}`] };
+  }
+  const rowid = kind === "hidden" ? kind : undefined;
+  const column = (name: string, declared: string): string =>
+    `${spelled(dice, name)} ${declared}${collate(dice)}${dice.chance(0.3) ? " NOT NULL" : ""}${defaultClause(dice, 0.1)}`;
+  // With INTEGER the column would be the rowid, but for the quirk of DESC in a column's own clause.
+  const single = kind === "hidden" ? type("id").replace("INTEGER", "INT") : type("id");
+  if (dice.chance(0.3)) {
+    const isQuirk = kind === "hidden" && dice.chance(0.3);
+    const clause = `${named(dice)}PRIMARY KEY${isQuirk ? " DESC" : order(dice)}${conflict}${collate(dice, 0.2)}`;
+    return {
+      key: ["id"],
+      rowid,
+      columns: [`${column("id", isQuirk ? "INTEGER" : single)} ${clause}`],
+      constraints: [],
+    };
+  }
+  const key = dice.chance(0.6) ? ["id"] : ["k1", "k2"];
+  const listed = indexedColumns(dice, dice.chance(0.3) ? key.toReversed() : key);
+  const columns = key.map((name) => column(name, key.length === 1 ? single : type(name)));
+  return { key, rowid, columns, constraints: [`${named(dice)}PRIMARY KEY (${listed})${conflict}`] };
 }
 
 function randomTable(
   dice: Dice,
+  rarely: Rarely,
   name: string,
   others: readonly TableShape[],
   explicit: boolean,
 ): { shape: TableShape; ddl: string } {
   const strict = dice.chance(0.15);
-  const type = (): string =>
+  const anyType = (): string =>
     strict
-      ? dice.one(["INTEGER", "REAL", "TEXT", "BLOB", "ANY"])
-      : dice.one(["", "INT", "INTEGER", "REAL", "TEXT", "NUMERIC", "BLOB", "VARCHAR(9)"]);
-  const collate = (): string => dice.one(["", "", "", " COLLATE NOCASE", " COLLATE RTRIM"]);
+      ? dice.one(["INTEGER", "INT", "REAL", "TEXT", "BLOB", "ANY", "ANY"])
+      : dice.one([
+          "",
+          "",
+          "",
+          "INT",
+          "INTEGER",
+          "REAL",
+          "TEXT",
+          "TEXT",
+          "NUMERIC",
+          "BLOB",
+          ...ODD_TYPES.slice(dice.below(8)),
+        ]);
+  const texts: string[] = [];
+  const type = (column: string): string => {
+    const drawn = column === "id" && dice.chance(0.6) ? "TEXT" : anyType();
+    if (/^$|TEXT|CHAR|ANY/i.test(drawn)) texts.push(column);
+    return drawn;
+  };
   const names = ["a", "b", "c", "d"].slice(0, 2 + dice.below(3));
-  const kind = dice.one(
-    explicit
-      ? ["integer", "without", "without"]
-      : ["rowid", "integer", "integer", "autoincrement", "text", "composite", "without", "without"],
-  );
-  const parts: string[] = [];
-  const constraints: string[] = [];
+  const primary = primaryKey(dice, rarely, type, explicit);
+  const { key, rowid } = primary;
+  const parts = [...primary.columns];
+  const constraints = [...primary.constraints];
   const unique: string[][] = [];
-  let key: string[] = [];
-  const columns = [...names];
-  if (kind === "integer" || kind === "autoincrement") {
-    parts.push(`id INTEGER PRIMARY KEY${kind === "autoincrement" ? " AUTOINCREMENT" : ""}`);
-    key = ["id"];
-    columns.unshift("id");
-  } else if (kind === "text") {
-    parts.push(`id TEXT${collate()} PRIMARY KEY${strict || dice.chance(0.5) ? " NOT NULL" : ""}`);
-    key = ["id"];
-    columns.unshift("id");
-  } else if (kind === "composite" || (kind === "without" && dice.chance(0.5))) {
-    parts.push(`k1 ${type()}${collate()}`, `k2 ${type()}${collate()}`);
-    key = ["k1", "k2"];
-    columns.unshift("k1", "k2");
-    constraints.push("PRIMARY KEY (k1, k2)");
-  } else if (kind === "without") {
-    parts.push(
-      `id ${strict ? "ANY" : dice.one(["TEXT", "INTEGER", "", "REAL"])}${collate()} PRIMARY KEY${dice.chance(0.3) ? " DESC" : ""}`,
-    );
-    key = ["id"];
-    columns.unshift("id");
-  }
   for (const column of names) {
-    let definition = `${column} ${type()}${collate()}`;
-    if (dice.chance(0.15)) definition += ` DEFAULT ${dice.one(["7", "'dflt'", "(random() % 1)", "1.5"])}`;
-    if (dice.chance(0.1))
-      definition += ` NOT NULL ON CONFLICT ${dice.one(["REPLACE", "ABORT", "IGNORE"])} DEFAULT 3`.replace(
-        "DEFAULT 3",
-        definition.includes("DEFAULT") ? "" : strict ? "DEFAULT NULL" : "DEFAULT 3",
-      );
+    let definition = `${spelled(dice, column)} ${type(column)}${collate(dice)}`;
+    const isRequired = dice.chance(0.12);
+    definition += defaultClause(dice, isRequired ? 0.7 : 0.15);
+    if (isRequired) definition += ` ${named(dice)}NOT NULL${onConflict(dice, rarely, 0.5)}`;
     if (dice.chance(0.25)) {
-      definition += ` UNIQUE${dice.one(["", "", "", " ON CONFLICT IGNORE", " ON CONFLICT REPLACE", " ON CONFLICT FAIL"])}`;
+      definition += ` ${named(dice)}UNIQUE${onConflict(dice, rarely, 0.35)}`;
       unique.push([column]);
     }
-    if (dice.chance(0.1)) definition += ` CHECK (${column} IS NULL OR ${column} <> 13)`;
+    if (rarely(0.1)) definition += ` ${named(dice)}CHECK (${column} IS NULL OR ${name}.${column} <> 6)`;
     parts.push(definition);
   }
-  if (dice.chance(0.3))
-    parts.push(
-      `g ${strict ? "ANY" : ""} AS (${dice.one(["a || '!'", "a + 1", "length(b)", "coalesce(a, b)"])}) ${dice.one(["VIRTUAL", "STORED"])}${dice.chance(0.2) ? " UNIQUE" : ""}`,
-    );
-  const parent =
-    others.length > 0 && dice.chance(0.6)
-      ? dice.one(others)
-      : !explicit && dice.chance(0.15)
-        ? { name, key, unique }
-        : null;
-  const target =
-    parent === null ? [] : dice.one([parent.key, ...parent.unique].filter((set) => set.length > 0).concat([[]]));
-  if (parent !== null && target.length > 0 && target.length <= names.length) {
-    const actions = dice.one([
-      "",
-      " ON DELETE CASCADE",
-      " ON DELETE SET NULL",
-      " ON DELETE CASCADE ON UPDATE CASCADE",
-      " ON UPDATE SET NULL",
-      " ON DELETE RESTRICT",
-      " ON DELETE SET DEFAULT",
-    ]);
-    const deferred = dice.chance(0.3) ? " DEFERRABLE INITIALLY DEFERRED" : "";
-    constraints.push(
-      `FOREIGN KEY (${names.slice(0, target.length).join(", ")}) REFERENCES ${parent.name}(${target.join(", ")})${actions}${deferred}`,
+  if (rarely(0.3)) {
+    const expression = dice.one(["a || '!'", "a + 1", "length(b)", "coalesce(a, b)", "round(a * 1.19, 2)", '"b"']);
+    const clause = `${dice.one(["", "GENERATED ALWAYS "])}AS (${expression}) ${dice.one(["", "VIRTUAL", "STORED", "STORED"])}`;
+    parts.splice(
+      dice.below(parts.length + 1),
+      0,
+      `g ${strict ? "ANY" : ""} ${clause}${dice.chance(0.2) ? " UNIQUE" : ""}`,
     );
   }
+  const referable = key.length === 0 || constraints.join().includes("COLLATE") ? [...unique] : [key, ...unique];
+  const itself = !explicit && dice.chance(0.15) ? { name, key, referable } : null;
+  const parent = others.length > 0 && dice.chance(others.length < 3 ? 0.5 : 0.15) ? dice.one(others) : itself;
+  if (parent !== null) constraints.push(...foreignKey(dice, names, parent));
   if (dice.chance(0.2)) {
-    constraints.push(`UNIQUE (${names[0]}, ${names[1]})`);
-    unique.push([names[0]!, names[1]!]);
+    const columns = key.length > 0 && dice.chance(0.4) ? [...key] : names.slice(0, 2);
+    constraints.push(`${named(dice)}UNIQUE (${indexedColumns(dice, columns)})${onConflict(dice, rarely, 0.2)}`);
+    unique.push(columns);
   }
-  const options = [kind === "without" ? "WITHOUT ROWID" : "", strict ? "STRICT" : ""].filter((option) => option !== "");
-  let ddl = `CREATE TABLE ${name}(${[...parts, ...constraints].join(", ")}) ${options.join(", ")}`;
-  if (strict) ddl = ddl.replaceAll(/\b(k1|k2|g) {2,}/g, "$1 ANY ");
-  return { shape: { name, columns, key, unique, isExplicit: explicit }, ddl };
+  if (rarely(0.05)) constraints.push("CHECK (a IS NOT 2 OR b IS NOT 2)");
+  const options = [rowid === undefined ? "WITHOUT ROWID" : "", strict ? "STRICT" : ""].filter(Boolean);
+  const head = `CREATE TABLE ${dice.one(["", "", "IF NOT EXISTS ", "main."])}${spelled(dice, name)}`;
+  const shape = { name, columns: [...key, ...names], key, unique, texts, referable, isExplicit: explicit };
+  return {
+    shape: rowid === undefined ? shape : { ...shape, rowid },
+    ddl: `${head}(${[...parts, ...constraints].join(", ")}) ${options.join(", ")}`,
+  };
 }
 
-function extras(dice: Dice, { name, columns }: TableShape): string[] {
+/** SQLite finds an affinity by letters within the type's name. */
+const ODD_TYPES = ["VARCHAR(9)", "DECIMAL(10, 2)", "DOUBLE PRECISION", "FLOATING POINT", "STRING", '"text"'];
+
+function foreignKey(
+  dice: Dice,
+  names: readonly string[],
+  parent: Pick<TableShape, "name" | "key" | "referable">,
+): string[] {
+  const listed = dice.one([null, ...(parent.referable ?? [])]);
+  const target = listed ?? parent.key;
+  if (target.length === 0) return [];
+  const actions = dice.one([
+    "",
+    " ON DELETE CASCADE",
+    " ON DELETE SET NULL",
+    " ON DELETE CASCADE ON UPDATE CASCADE",
+    " ON UPDATE SET NULL",
+    " ON DELETE RESTRICT",
+    " ON DELETE SET DEFAULT",
+    " MATCH SIMPLE ON UPDATE NO ACTION",
+  ]);
+  const deferred = dice.one(["", "", "", " NOT DEFERRABLE", " DEFERRABLE INITIALLY DEFERRED"]);
+  const columns = listed === null ? "" : `(${target.join(", ")})`;
+  const own = names.slice(0, target.length).join(", ");
+  return [`${named(dice)}FOREIGN KEY (${own}) REFERENCES ${spelled(dice, parent.name)}${columns}${actions}${deferred}`];
+}
+
+function indexes(dice: Dice, rarely: Rarely, { name, columns }: TableShape): string[] {
+  const column = (): string => spelled(dice, dice.one(columns));
+  const qualified = (): string => `${dice.one(["", `${spelled(dice, name)}.`, `main.${name}.`])}${column()}`;
+  const term = (): string =>
+    rarely(0.25)
+      ? `${dice.one([`${column()} || 'x'`, `lower(${column()})`, `coalesce(${column()}, 'none')`])}${collate(dice, 0.2)}${order(dice)}`
+      : indexedColumns(dice, [dice.one(columns)]);
+  const condition = (): string =>
+    `${qualified()} ${dice.one(["> 2", "IS NOT NULL", "IS NULL", "<> 'b'", "IN (1, 2, 'a')"])}`;
+  return Array.from({ length: dice.one([0, 0, 1, 1, 2]) }, (_, at) => {
+    const head = `CREATE ${dice.chance(0.65) ? "UNIQUE " : ""}INDEX ${dice.one(["", "IF NOT EXISTS ", "main."])}${name}_index${at}`;
+    const terms = Array.from({ length: 1 + dice.below(2) }, term);
+    return `${head} ON ${spelled(dice, name)}(${terms.join(", ")})${rarely(0.4) ? ` WHERE ${condition()}` : ""}`;
+  });
+}
+
+function triggers(dice: Dice, rarely: Rarely, { name, columns }: TableShape): string[] {
   const made: string[] = [];
   const [first, last] = [columns[0]!, columns.at(-1)!];
-  if (dice.chance(0.2)) made.push(`CREATE UNIQUE INDEX ${name}_partial ON ${name}(${last}) WHERE ${last} > 2`);
-  if (dice.chance(0.15)) made.push(`CREATE UNIQUE INDEX ${name}_expression ON ${name}(${last} || 'x', ${first})`);
-  if (dice.chance(0.2)) made.push(`CREATE INDEX ${name}_plain ON ${name}(${last})`);
-  if (dice.chance(0.3)) {
-    const [moment, event] = [dice.one(["BEFORE", "AFTER"]), dice.one(["INSERT", "UPDATE", "DELETE"])];
+  if (rarely(0.3)) {
+    const moment = dice.one(["", "BEFORE", "AFTER", "AFTER"]);
+    const event = dice.one(["INSERT", "INSERT", "UPDATE", `UPDATE OF ${spelled(dice, last)}`, "DELETE"]);
     const row = event === "DELETE" ? "old" : "new";
     const body = dice.one([
       `INSERT INTO log(what, value) VALUES ('${name}', ${row}.${last})`,
@@ -184,7 +319,11 @@ function extras(dice: Dice, { name, columns }: TableShape): string[] {
       `UPDATE log SET value = ${row}.${last} WHERE id = 1`,
       `SELECT RAISE(IGNORE) WHERE ${row}.${last} = 5`,
     ]);
-    made.push(`CREATE TRIGGER ${name}_trigger ${moment} ${event} ON ${name} BEGIN ${body}; END`);
+    const on = `${dice.one(["", "", "main."])}${spelled(dice, name)}${dice.one(["", " FOR EACH ROW"])}`;
+    const when = dice.chance(0.3) ? ` WHEN ${row}.${spelled(dice, first)} IS NOT 1` : "";
+    made.push(
+      `CREATE TRIGGER ${spelled(dice, `${name}_trigger`)} ${moment} ${event} ON ${on}${when} BEGIN ${body}; END`,
+    );
   }
   if (dice.chance(0.15))
     made.push(
@@ -195,12 +334,11 @@ function extras(dice: Dice, { name, columns }: TableShape): string[] {
 }
 
 export function hasDeleteTrigger(script: string): boolean {
-  return /(BEFORE|AFTER) DELETE ON/.test(script);
+  return / DELETE ON /.test(script);
 }
 
 /** Triggers that write to their own row. They count, so that a firing too many shows. */
 function stamps(dice: Dice, { name, key }: TableShape): string[] {
-  if (!dice.chance(0.25)) return [];
   const own = (key.length === 0 ? ["rowid"] : key).map((column) => `${column} = new.${column}`).join(" AND ");
   const stamp = `BEGIN UPDATE ${name} SET stamp = stamp + 1 WHERE ${own}; END`;
   const when = dice.one(["", "", "WHEN new.stamp = old.stamp", "WHEN new.stamp < 3"]);
@@ -264,26 +402,44 @@ function literal(value: SqlValue): string {
   return `x'${Buffer.from(value).toString("hex")}'`;
 }
 
-export function randomStatement(dice: Dice, { tables, largest }: Shape): RandomStatement {
+const SPELLINGS = ["a", "A", "a ", "b", "B"];
+/** A lone byte, and half of an emoji. The driver reads both with U+FFFD. */
+const BROKEN_TEXTS = ["CAST(x'ff' AS TEXT)", String.raw`('"a\ud83d"' ->> '$')`];
+
+export function hasBrokenText({ statement }: RandomStatement): boolean {
+  return BROKEN_TEXTS.some((text) => statement.includes(text));
+}
+
+export function randomStatement(dice: Dice, shape: Shape): RandomStatement {
+  const { tables, largest, spellings = 0, brokenTexts = 0 } = shape;
   const table = dice.one(tables);
+  const isSingle = shape.hasSingleRows === true && dice.chance(0.85);
   const parameters: SqlValue[] = [];
   const value = (): string => {
-    const any = randomValue(dice);
+    if (brokenTexts > 0 && dice.chance(brokenTexts)) return dice.one(BROKEN_TEXTS);
+    const any = spellings > 0 && dice.chance(spellings) ? dice.one(SPELLINGS) : randomValue(dice);
     const drawn = any === 2n ** 63n - 1n ? largest : any;
     if (dice.chance(0.4)) return literal(drawn);
     parameters.push(drawn);
     return "?";
   };
-  const valueOf = (column: string): string =>
-    table.isExplicit && table.key.includes(column) ? String(dice.below(12)) : value();
-  const named = (): readonly string[] =>
-    dice.chance(0.7)
-      ? table.columns
-      : table.columns.filter((column) => (table.isExplicit && table.key.includes(column)) || dice.chance(0.8));
+  const fitting = (column: string): string => {
+    if (!isSingle || dice.chance(0.1)) return value();
+    parameters.push(table.texts?.includes(column) ? dice.one(SPELLINGS) : BigInt(dice.below(7)));
+    return "?";
+  };
+  const valueOf = (column: string): string => {
+    if (!table.isExplicit || !table.key.includes(column)) return fitting(column);
+    const isText = table.rowid === undefined && spellings > 0 && dice.chance(spellings);
+    return isText ? literal(dice.one(SPELLINGS)) : String(dice.below(12));
+  };
+  const isGiven = (column: string): boolean =>
+    table.key.includes(column) ? table.isExplicit || dice.chance(table.rowid ? 0.3 : 0.9) : dice.chance(0.8);
+  const given = (): readonly string[] => (dice.chance(0.6) ? table.columns : table.columns.filter(isGiven));
   const where = (): string => {
     const roll = dice.next();
-    if (roll < 0.35 && table.key.length > 0)
-      return ` WHERE ${table.key.map((column) => `${column} = ${value()}`).join(" AND ")}`;
+    if ((isSingle || roll < 0.35) && table.key.length > 0)
+      return ` WHERE ${table.key.map((column) => `${column} = ${fitting(column)}`).join(" AND ")}`;
     if (roll < 0.5) return ` WHERE rowid_of = ${value()}`.replace("rowid_of", table.key[0] ?? "rowid");
     if (roll < 0.75) return ` WHERE ${dice.one(table.columns)} ${dice.one(["=", "<", ">", "IS NOT", "<>"])} ${value()}`;
     if (roll < 0.85)
@@ -292,22 +448,24 @@ export function randomStatement(dice: Dice, { tables, largest }: Shape): RandomS
   };
   const returning = (): string =>
     dice.chance(0.25)
-      ? ` RETURNING ${dice.one(["*", table.columns.join(", "), `typeof(${dice.one(table.columns)}) AS kind`])}`
+      ? ` RETURNING ${dice.one(["*", table.columns.join(", "), `typeof(${dice.one(table.columns)}) AS kind`, table.rowid ? "rowid AS n" : "*"])}`
       : "";
-  const orElse = (): string => dice.one(["", "", "", "", " OR REPLACE", " OR IGNORE", " OR ABORT", " OR FAIL"]);
+  const orElse = (): string =>
+    isSingle ? "" : dice.one(["", "", "", "", " OR REPLACE", " OR IGNORE", " OR ABORT", " OR FAIL"]);
   const sets = (): string =>
     [...new Set([dice.one(table.columns), dice.one(table.columns)])]
       .map(
-        (column) => `${column} = ${dice.one([value, value, () => dice.one(table.columns), () => `${column} + 1`])()}`,
+        (column) =>
+          `${column} = ${dice.one([value, () => fitting(column), () => dice.one(table.columns), () => `${column} + 1`])()}`,
       )
       .join(", ");
-  const roll = dice.next();
+  const roll = isSingle ? dice.one([0, 0, 0, 0, 0.5, 0.8]) : dice.next();
   if (roll < 0.45) {
-    const columns = named();
+    const columns = given();
     if (columns.length === 0)
       return { statement: `INSERT${orElse()} INTO ${table.name} DEFAULT VALUES${returning()}`, parameters };
     const into = `INSERT${orElse()} INTO ${table.name}(${columns.join(", ")})`;
-    if (!table.isExplicit && dice.chance(0.12)) {
+    if (!table.isExplicit && !isSingle && dice.chance(0.12)) {
       const source = dice.one(tables);
       const picked = columns.map(() => dice.one(source.columns));
       return {
@@ -316,7 +474,7 @@ export function randomStatement(dice: Dice, { tables, largest }: Shape): RandomS
       };
     }
     const tuples = Array.from(
-      { length: dice.chance(0.7) ? 1 : 1 + dice.below(4) },
+      { length: isSingle || dice.chance(0.7) ? 1 : 1 + dice.below(4) },
       () => `(${columns.map(valueOf).join(", ")})`,
     ).join(", ");
     const conflict =

@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import SqliteDatabase from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { hasDeleteTrigger, type RandomStatement } from "./generate.ts";
+import { hasDeleteTrigger, type RandomStatement, type Shape } from "./generate.ts";
 
 /**
  * Plain SQLite under the settings that docs/use/sqlite.md promises. `recursive_triggers` is on only where a row that REPLACE
@@ -15,6 +15,16 @@ export function openPlain(script: string): SqliteDatabase.Database {
   if (hasDeleteTrigger(script)) plain.pragma("recursive_triggers = ON");
   plain.exec(script);
   return plain;
+}
+
+/** Not every random schema is one: two constraints on the same columns may have conflict clauses that differ. */
+export function isSchema({ script }: Shape): boolean {
+  try {
+    openPlain(script).close();
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /**

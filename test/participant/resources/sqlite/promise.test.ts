@@ -1,26 +1,19 @@
 /**
  * A yes can always be kept: branches of random SQL on random schemas, rowids chosen by SQLite included, prepared side
  * by side and committed in any order, some after a restart. Every commit is applied, and the file stays sound, also
- * where another program writes random SQL to the same tables meanwhile.
+ * where another program writes random SQL to the same tables meanwhile. A commit writes the rows of its vote, and an
+ * idempotency key has one commit at most.
  */
 
 import { expect, onTestFinished, test } from "vitest";
+import { unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.ts";
 import { Bench, describeAnswer, id, redoOf, sql, voteOf } from "./bench.ts";
 import { Dice, randomShape, randomStatement, type Shape } from "./generate.ts";
-import { openPlain } from "./plain.ts";
+import { isSchema, show } from "./plain.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_PROMISE_RUNS"] ?? byTier({ quick: 10, ci: 10, soak: 200 }));
 const first = Number(process.env["NEMCON_PROMISE_SEED"] ?? firstSeed);
-
-function isSchema({ script }: Shape): boolean {
-  try {
-    openPlain(script).close();
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 interface Counts {
   committed: number;
@@ -34,7 +27,7 @@ interface Counts {
 function writeOutside(dice: Dice, shape: Shape, bench: Bench, story: string[], counts: Counts): void {
   const { statement, parameters } = randomStatement(dice, shape);
   const refusal = bench.outsideRun(statement, parameters);
-  story.push(`outside, ${refusal ?? "done"}: ${statement}`);
+  story.push(`outside, ${refusal ?? "done"}: ${statement} -- ${parameters.map(show).join()}`);
   if (refusal === null) counts.written += 1;
   else if (refusal.startsWith("Refused by nemcon")) counts.refused += 1;
 }
@@ -56,6 +49,10 @@ function oneRun(dice: Dice, shape: Shape, isAlone: boolean, counts: Counts): voi
   const bench = new Bench(shape.script);
   const promised = new Map<string, Uint8Array>();
   const story: string[] = [shape.script];
+  const keys = new Map<string, string>();
+  const usedKeys: string[] = [];
+  const end = (): void =>
+    void usedKeys.push(...keep(dice, bench, promised, story, counts).flatMap((each) => keys.get(each) ?? []));
   try {
     for (let number = 1; number <= 60; number += 1) {
       const transaction = id(number);
@@ -64,46 +61,76 @@ function oneRun(dice: Dice, shape: Shape, isAlone: boolean, counts: Counts): voi
       const isOneShot = dice.chance(0.7);
       const worked = isOneShot ? null : bench.work(transaction, 1, operations);
       if (!isAlone && dice.chance(0.3)) writeOutside(dice, shape, bench, story, counts);
-      const answer = bench.prepare(transaction, isOneShot ? operations : null);
+      const key = { caller: "shop", key: `key ${dice.below(8)}`, payload: Buffer.from("order") };
+      if (isOneShot && dice.chance(0.2)) keys.set(transaction, key.key);
+      const answer = keys.has(transaction)
+        ? bench.prepareAll([{ transaction, operations, key }])[0]!
+        : bench.prepare(transaction, isOneShot ? operations : null);
       story.push(
-        `${transaction} ${worked === null ? "" : voteOf(worked)} ${describeAnswer(answer)}: ${statements.map(({ statement }) => statement).join("; ")}`,
+        `${transaction} ${worked === null ? "" : voteOf(worked)} ${describeAnswer(answer)}: ${statements.map(({ statement, parameters }) => `${statement} -- ${parameters.map(show).join()}`).join("; ")}`,
       );
       if (!isAlone) writeOutside(dice, shape, bench, story, counts);
       if (voteOf(answer) === "yes") promised.set(transaction, redoOf(answer));
-      if (dice.chance(0.05)) bench.restart(Object.fromEntries(promised));
-      if (promised.size > 0 && (promised.size > 5 || dice.chance(0.3))) keep(dice, bench, promised, story, counts);
+      if (dice.chance(0.08)) {
+        story.push("restart");
+        bench.restart(Object.fromEntries(promised));
+      }
+      if (promised.size > 0 && (promised.size > 5 || dice.chance(0.3))) end();
     }
-    while (promised.size > 0) keep(dice, bench, promised, story, counts);
-    expect(bench.rows("PRAGMA integrity_check"), story.join("\n")).toEqual([["ok"]]);
+    while (promised.size > 0) end();
+    expect(usedKeys).toEqual([...new Set(usedKeys)]);
+    expect(bench.rows("PRAGMA integrity_check")).toEqual([["ok"]]);
     // SQLite's own cascades miss children whose column has another type than the parent's.
-    if (isAlone) expect(orphansIn(bench), story.join("\n")).toEqual([]);
+    if (isAlone) expect(orphansIn(bench)).toEqual([]);
     expect(bench.resource.openBranches).toEqual([]);
-    expect(bench.alarms, story.join("\n")).toEqual([]);
+    expect(bench.alarms).toEqual([]);
+  } catch (error) {
+    throw new Error(story.join("\n"), { cause: error });
   } finally {
     bench.close();
   }
 }
 
-/** Any one of the promised, or several in one turn, in any order; now and then an abort. */
-function keep(dice: Dice, bench: Bench, promised: Map<string, Uint8Array>, story: string[], counts: Counts): void {
+/** Any one of the promised, or several in one turn, in any order; now and then an abort. @returns those that have committed */
+function keep(dice: Dice, bench: Bench, promised: Map<string, Uint8Array>, story: string[], counts: Counts): string[] {
   const chosen = [...promised.keys()].filter(() => dice.chance(0.5)).toReversed();
   if (promised.size > 1) counts.together += 1;
+  const redos = chosen.map((transaction) => promised.get(transaction)!);
   for (const transaction of chosen) promised.delete(transaction);
   if (dice.chance(0.15)) {
     story.push(`abort ${chosen.join(", ")}`);
     bench.abort(...chosen);
-    return;
+    return [];
   }
   story.push(`commit ${chosen.join(", ")}`);
-  expect(bench.commit(...chosen), story.join("\n")).toEqual(chosen.map(() => ({ kind: "applied", outcome: "ok" })));
+  expect(bench.commit(...chosen)).toEqual(chosen.map(() => ({ kind: "applied", outcome: "ok" })));
   counts.committed += chosen.length;
+  for (const redo of redos) expectRows(bench, redo);
+  return chosen;
+}
+
+/** Each row of the vote is in the file, and under the rowid of the vote if the branch may have told that. */
+function expectRows(bench: Bench, redo: Uint8Array): void {
+  const { rows, mayRenumber = false } = unpackRedo(redo);
+  for (const [table, own] of Map.groupBy(rows, (row) => row.table)) {
+    const [[columns, isWithoutRowid] = []] = bench.rows(
+      "SELECT group_concat(c.name), t.wr FROM pragma_table_list(?) t, pragma_table_info(t.name) c",
+      table,
+    );
+    const hasRowid = isWithoutRowid === 0n && !mayRenumber;
+    const found = bench.rows(`SELECT ${hasRowid ? "rowid," : ""} ${String(columns)} FROM ${table}`);
+    const wanted = own.flatMap(({ key, after }) => (after === null ? [] : [hasRowid ? [...key, ...after] : after]));
+    const textOf = (row: readonly unknown[]): string => row.map(show).join("|");
+    expect(found.map(textOf)).toEqual(expect.arrayContaining(wanted.map(textOf)));
+  }
 }
 
 test.each([true, false])("a yes can always be kept; nobody else writes: %s", { timeout: 3_600_000 }, (isAlone) => {
   const counts: Counts = { committed: 0, together: 0, written: 0, refused: 0 };
-  for (let seed = first; seed < first + runs; seed += 1) {
+  const start = isAlone ? first : first + runs;
+  for (let seed = start; seed < start + runs; seed += 1) {
     const dice = new Dice(seed);
-    const shape = randomShape(dice);
+    const shape = { ...randomShape(dice), brokenTexts: dice.one([0, 0, 0.05]) };
     if (!isSchema(shape)) continue;
     try {
       oneRun(dice, shape, isAlone, counts);

@@ -10,20 +10,11 @@ import { unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.t
 import { Bench, describeAnswer, id, sql, voteOf } from "./bench.ts";
 import { Dice, randomShape, type RandomStatement, randomStatement, type Shape } from "./generate.ts";
 import { plainShape, plainStatement } from "./generate-points.ts";
-import { contents, openPlain, show } from "./plain.ts";
+import { contents, isSchema, show } from "./plain.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? byTier({ quick: 5, ci: 6, soak: 50 }));
 const first = Number(process.env["NEMCON_WAYS_SEED"] ?? firstSeed);
-
-function isSchema({ script }: Shape): boolean {
-  try {
-    openPlain(script).close();
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 /**
  * All that an answer says, with every bit of its values. The redo of a simple update has a shorter form. Locks are a set,
