@@ -10,6 +10,7 @@ import type { ResourceCall } from "../../../../runtime/engine/index.ts";
 import type { PartAct } from "../../../../runtime/values/index.ts";
 import { withBusyTimeout, WriteLock } from "../../../../runtime/write-turns/index.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
+import { checkComputed, checkOldEntries } from "../parts/computed.ts";
 import { FLUSH_INDEXES } from "../parts/indexes.ts";
 import { directIndexWrite, overwritten, readOut, writeCountOf, type ReadOut } from "../parts/read-out.ts";
 import { scriptOf } from "../parts/script.ts";
@@ -117,11 +118,11 @@ export class PartCalls {
     return "done";
   }
 
-  /** Applies the rows as the commit will, and rolls them back. That finds broken deferred keys, and lost index writes. */
+  /** Applies the rows as the commit will, and rolls them back. That finds broken deferred keys, lost index writes, and other computed values. */
   private tryOut(
     transaction: TransactionId,
     { ignoresForeignKeys }: SqliteBranch,
-    { changes, writeCount, indexTotals }: ReadOut,
+    { changes, writeCount, indexTotals, touched }: ReadOut,
   ): void {
     const { journal, hidden, open, file, session } = this.ports;
     session.rollback();
@@ -135,8 +136,10 @@ export class PartCalls {
       const { schema, rows } = file.refreshSchema();
       if (!hidden.valid() || file.changeSincePart(transaction) !== null || writeCount !== writeCountOf(rows))
         throw overwritten();
+      checkOldEntries(touched, rows);
       const misfit = applyChecked(journal, rows, schema, { changes, ignoresForeignKeys });
       if (misfit !== null) throw new Refusal("CONSTRAINT", misfit.detail);
+      checkComputed(touched, rows);
       for (const [index, totals] of indexTotals) {
         journal.exec(FLUSH_INDEXES.join(";"));
         if (rows.prepare(index.totals).get()?.[0] !== totals) throw directIndexWrite(index);

@@ -12,6 +12,7 @@ import { replacePartTables } from "../outside/guard-triggers.ts";
 import { tableSpace } from "../rows/held.ts";
 import { keyNames } from "../rows/rows.ts";
 import { containsTokens, readSchema, type Schema, type Table } from "../statements/schema.ts";
+import { collationSampleSql, collationsOf, computedSql, subjectsAtRisk } from "./computed.ts";
 import { watchIndexes, type WatchedIndex } from "./indexes.ts";
 import { keyColumns, partTables, partTriggers, whyUnwritable } from "./triggers.ts";
 import { valuesSql } from "./values.ts";
@@ -63,7 +64,7 @@ export class PartCapture {
     return this.schema.hasSequences ? `coalesce((${marks}), '')` : "''";
   }
 
-  /** A line for each listed key: the table's number, whether a row has arrived there, the key, and the row if there is one. */
+  /** A line for each listed key: the table's number, whether a row has arrived there, the key, and the row with what is computed for it. */
   rowsQuery(table: Table): string {
     const number = this.tables.indexOf(table);
     const key = keyNames(table).map(quoteName);
@@ -73,7 +74,15 @@ export class PartCapture {
     const listed = `SELECT max(arrives) AS arrives,${old.join()} FROM (${both}) GROUP BY ${old.join()}`;
     const isSame = key.map((name, at) => `r.${name}=k.${old[at]} COLLATE ${table.keyCollations[at] ?? "BINARY"}`);
     const columns = whyUnwritable(table) === null ? table.columns.map(({ name }) => `r.${quoteName(name)}`) : ["NULL"];
-    const line = `'row:${number}:'||k.arrives||':'||${valuesSql(old.map((name) => `k.${name}`))}||iif(r.${key[0]} IS NULL,'',':'||${valuesSql(columns)})`;
+    const computed =
+      whyUnwritable(table) === null
+        ? computedSql(
+            table,
+            key.map((name) => `r.${name}`),
+          )
+        : null;
+    const row = `':'||${valuesSql(columns)}${computed === null ? "" : `||':'||(${computed})`}`;
+    const line = `'row:${number}:'||k.arrives||':'||${valuesSql(old.map((name) => `k.${name}`))}||iif(r.${key[0]} IS NULL,'',${row})`;
     return `SELECT ${line} AS line FROM (${listed}) k LEFT JOIN main.${quoteName(table.name)} r ON ${isSame.join(" AND ")}`;
   }
 
@@ -84,7 +93,7 @@ export class PartCapture {
     const insert = db.prepare("INSERT INTO nemcon_part_sql VALUES (?, ?, ?)");
     insert.run(HEADING, null, this.headingQuery);
     for (const [number, table] of this.tables.entries())
-      insert.run(number, tableSpace(table.id), this.rowsQuery(table));
+      insert.run(number, tableSpace(table.id), [this.rowsQuery(table), ...collationQueries(table)].join(" UNION ALL "));
     return partTriggers(this.tables, this.width);
   }
 
@@ -104,13 +113,22 @@ export class PartCapture {
   }
 }
 
+function collationQueries(table: Table): string[] {
+  return [...new Set(collationsOf(table))].map((name) => `SELECT 'collation:${name}:'||${collationSampleSql(name)}`);
+}
+
 /** What parts on this file would be refused for, for people. */
 export function partWarnings(file: string): string[] {
   const db = new SqliteDatabase(file, { readonly: true });
   try {
     const { refusal, tables } = new PartCapture(db, readSchema(db));
     const reasons = tables.flatMap((table) => whyUnwritable(table) ?? []);
-    return refusal === null ? reasons.map((why) => `Parts can't write to one table. ${why}`) : [refusal];
+    if (refusal !== null) return [refusal];
+    const warnings = reasons.map((why) => `Parts can't write to one table. ${why}`);
+    const subjects = tables.filter((table) => whyUnwritable(table) === null).flatMap(subjectsAtRisk);
+    const version = String(db.prepare("SELECT sqlite_version()").pluck().get());
+    const ofComputed = `A part aborts if its application computes one of these differently from nemcon's SQLite ${version}, as with another version or a replaced function: ${subjects.join(", ")}.`;
+    return subjects.length === 0 ? warnings : [...warnings, ofComputed];
   } finally {
     db.close();
   }

@@ -4,9 +4,13 @@
  */
 
 import type Database from "better-sqlite3";
-import { quoteName } from "../../../sql/tokens.ts";
-import { entriesOf } from "../statements/schema.ts";
+import { isWord, namesIn, quoteName } from "../../../sql/tokens.ts";
+import { isSameImage } from "../rows/images.ts";
+import { changesAny } from "../rows/key-searches.ts";
+import { columnAt, entriesOf } from "../statements/schema.ts";
+import type { Trigger } from "../statements/triggers.ts";
 import { parseVirtualTable, type VirtualTable } from "../statements/virtual-tables.ts";
+import type { ReadRow } from "./computed.ts";
 
 export interface WatchedIndex extends Pick<VirtualTable, "name" | "id"> {
   /** A query whose value changes with each write. */
@@ -34,6 +38,37 @@ export function watchIndexes(db: Database.Database): { indexes: WatchedIndex[]; 
     else if (!READ_ONLY_MODULES.has(table.module)) unwatched.push(name);
   }
   return { indexes, unwatched };
+}
+
+/** A trigger that may have written the index for one of these rows, and that the commit does not run. Totals can miss its write. */
+export function otherWriterOf({ id }: WatchedIndex, touched: readonly ReadRow[]): Trigger | undefined {
+  return [...Map.groupBy(touched, ({ table }) => table)]
+    .flatMap(([{ triggers }, rows]) =>
+      triggers.filter((trigger) => writes(trigger, id) && rows.some((row) => mayFire(trigger, row))),
+    )
+    .at(0);
+}
+
+function writes({ body }: Trigger, table: string): boolean {
+  const targets = body.filter(
+    (_, at) =>
+      isWord(body[at - 1], "INTO", "UPDATE") ||
+      (isWord(body[at - 2], "DELETE") && isWord(body[at - 1], "FROM")) ||
+      (isWord(body[at - 3], "UPDATE") && isWord(body[at - 2], "OR")),
+  );
+  return namesIn(targets).has(table);
+}
+
+/** Only the first and the last state of the row are known. */
+function mayFire({ event, columns }: Trigger, row: ReadRow): boolean {
+  const { table, before, after, hasArrived } = row;
+  if (event === "INSERT") return hasArrived;
+  if (event === "DELETE") return after === null || (hasArrived && before !== null);
+  if (columns === null || hasArrived || isSameImage(before, after)) return true;
+  return changesAny(
+    row,
+    columns.map((name) => columnAt(table, name)),
+  );
 }
 
 function queriesOf(

@@ -3,14 +3,15 @@
 import { PART_CHARACTERS } from "../../../../runtime/values/index.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
 import { ChangeIndex } from "../rows/change-index.ts";
-import { effectOf, type ChangedRow } from "../rows/footprint.ts";
+import { effectOf } from "../rows/footprint.ts";
 import { isSameImage, tableOf } from "../rows/images.ts";
 import type { Lock } from "../rows/locks.ts";
 import type { Changes } from "../rows/redo.ts";
 import { keyNames, rowKeyText, type Rows } from "../rows/rows.ts";
 import { BranchSize, bytesOfChange } from "../rows/size.ts";
 import type { PartCapture } from "./capture.ts";
-import type { WatchedIndex } from "./indexes.ts";
+import { checkCollation, type ReadRow } from "./computed.ts";
+import { otherWriterOf, type WatchedIndex } from "./indexes.ts";
 import { WRITE_COUNT } from "./script.ts";
 import { whyUnwritable } from "./triggers.ts";
 import { parseValues, unreadableRows } from "./values.ts";
@@ -30,6 +31,8 @@ export interface ReadOut {
   readonly writeCount: string;
   /** The totals of each search index that the request has written. */
   readonly indexTotals: ReadonlyMap<WatchedIndex, string>;
+  /** The rows that it has listed, changed or not. */
+  readonly touched: readonly ReadRow[];
 }
 
 type Fields = readonly string[];
@@ -87,11 +90,20 @@ export function readOut(text: string, request: OpenRequest, committed: Rows): Re
       "The rows of an earlier call could not be put back, as after a swap of unique values. Make one call of both.",
     );
   const touched = rowsIn(fieldsOf("row"), request, committed);
+  for (const [name, sample] of new Map(fieldsOf("collation").map(([name, ...sample]) => [name, sample]))) {
+    if (name !== "NOCASE" && name !== "RTRIM") throw unreadableRows();
+    checkCollation(name, sample, touched, committed);
+  }
   const indexTotals = new Map<WatchedIndex, string>();
   for (const [number, totals = ""] of fieldsOf("index")) {
     const index = capture.indexes[Number(number)];
     if (index === undefined) throw unreadableRows();
     if (!touched.some(({ table }) => table.indexing?.indexes.has(index.id))) throw directIndexWrite(index);
+    const writer = otherWriterOf(index, touched);
+    if (writer !== undefined)
+      throw refused(
+        `The trigger ${writer.name} writes the search index ${index.name}, and a part would lose that write. Only triggers that read nothing but their own row may keep an index.`,
+      );
     indexTotals.set(index, totals);
   }
   const { rows, signatures, locks } = effectOf(touched, []);
@@ -100,11 +112,12 @@ export function readOut(text: string, request: OpenRequest, committed: Rows): Re
     locks,
     writeCount,
     indexTotals,
+    touched,
   };
 }
 
-function rowsIn(lines: readonly Fields[], { capture, earlier }: OpenRequest, committed: Rows): ChangedRow[] {
-  const rows = new Map<string, ChangedRow>();
+function rowsIn(lines: readonly Fields[], { capture, earlier }: OpenRequest, committed: Rows): ReadRow[] {
+  const rows = new Map<string, ReadRow>();
   const known = ChangeIndex.of(capture.schema, earlier);
   const size = new BranchSize();
   for (const [number, arrives, ...lists] of lines) {
@@ -112,17 +125,19 @@ function rowsIn(lines: readonly Fields[], { capture, earlier }: OpenRequest, com
     if (table === undefined) throw unreadableRows();
     const why = whyUnwritable(table);
     if (why !== null) throw refused(why);
-    const [key = [], after = null] = lists.map(parseValues);
+    const [key = [], after = null] = lists.slice(0, 2).map(parseValues);
     if (key.length !== keyNames(table).length || (after ?? table.columns).length !== table.columns.length)
       throw unreadableRows();
     // A key with a collation may be listed in several spellings.
     const name = `${number} ${rowKeyText(table, key)}`;
-    const hasArrived = arrives === "1" || (rows.get(name) ?? known.in(table).get(key))?.isReplaced === true;
+    const hasArrived = arrives === "1" || (rows.get(name)?.hasArrived ?? known.in(table).get(key)?.isReplaced) === true;
     const row = {
       table,
       key,
       before: committed.read(table, key),
       after,
+      computed: lists[2] ?? "",
+      hasArrived,
       isReplaced: hasArrived && table.indexing !== null,
     };
     size.add(bytesOfChange(table, row));

@@ -16,6 +16,11 @@ export function parseValues(text: string): SqlValue[] {
   return text.split(",").slice(1).map(parseValue);
 }
 
+/** Whether two values of `valuesSql` are the same. Versions of SQLite print the last digits of a real differently. */
+export function areSameValues(a = "", b = ""): boolean {
+  return a === b || (a.startsWith("r") && b.startsWith("r") && parseValue(a) === parseValue(b));
+}
+
 export function unreadableRows(): Error {
   return refused("The part's rows can't be read. Send the text that its last statement has returned, unchanged.");
 }

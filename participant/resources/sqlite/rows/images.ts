@@ -53,6 +53,11 @@ export function isUpdate(change: RowChange): change is Update {
   return change.before !== null && change.after !== null && change.isReplaced !== true;
 }
 
+/** Whether the commit sets only the changed columns. Otherwise it may delete the row, and insert it again. */
+export function isWrittenInPlace(table: Table, change: RowChange): boolean {
+  return isUpdate(change) && updateOf(table, change) !== null;
+}
+
 /** Updates of the same columns of a table are written together. */
 function grouped(updates: readonly RowUpdate[]): RowUpdate[][] {
   const groups: [RowUpdate, ...RowUpdate[]][] = [];

@@ -84,6 +84,8 @@ export interface Table {
   /** Whether a planned write handles each clause of its definition and of its indexes (plannable.ts). */
   readonly isPlannable: boolean;
   readonly unique: readonly UniqueIndex[];
+  /** All its indexes, unique or not. */
+  readonly indexes: readonly UniqueIndex[];
   /** The columns with which an index begins. */
   readonly leading: readonly number[];
   readonly foreignKeys: readonly ForeignKey[];
@@ -322,6 +324,7 @@ function readTable(
     isPlannable:
       isPlannableTable(tokens) &&
       own.every(({ type, sql }) => type !== "index" || sql === null || isPlannableIndex(tokensOf(sql))),
+    indexes: everyIndex,
     leading: everyIndex.flatMap((index) => index.columns.slice(0, 1)),
     unique: read.map(({ index }) => index),
     foreignKeys: foreign,

@@ -93,6 +93,15 @@ export function contents(db: SqliteDatabase.Database): Record<string, unknown[]>
   );
 }
 
+/** A part loses the sign of a negative zero, as the manual says. */
+export function unsignedContents(db: SqliteDatabase.Database): unknown {
+  return JSON.parse(JSON.stringify(contents(db)).replaceAll(/\|-0(?=[|"])/g, "|0"));
+}
+
+/** The reasons for which docs/use/sqlite.md lets a part of drawn statements abort. */
+export const PART_REFUSALS =
+  /not UTF-8|could not be put back|has a generated column|can keep nemcon's triggers|FOREIGN KEY/;
+
 /** Whether some row has text whose bytes are not UTF-8, as a computed column makes it of a blob: SQLite keeps it, and the resource refuses it (docs/use/sqlite.md). */
 export function holdsOtherText(db: SqliteDatabase.Database): boolean {
   return tablesOf(db).some(({ name: table }) =>

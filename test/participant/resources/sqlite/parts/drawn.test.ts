@@ -8,12 +8,10 @@ import { expect, test } from "vitest";
 import { byTier, firstSeed } from "../../../../support/counts.ts";
 import { id, redoOf, voteOf } from "../bench.ts";
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "../generate.ts";
-import { contents, isSchema, openWatched, show } from "../plain.ts";
+import { isSchema, openWatched, PART_REFUSALS, show, unsignedContents } from "../plain.ts";
 import { application } from "./application.ts";
 
 const runs = Number(process.env["NEMCON_PARTS_RUNS"] ?? byTier({ quick: 8, ci: 12, soak: 300 }));
-
-const REFUSALS = /not UTF-8|could not be put back|has a generated column|can keep nemcon's triggers|FOREIGN KEY/;
 
 /** A handler that goes on after each error. @returns which statements have failed */
 function runAll(db: SqliteDatabase.Database, statements: readonly RandomStatement[]): boolean[] {
@@ -32,11 +30,6 @@ function runAll(db: SqliteDatabase.Database, statements: readonly RandomStatemen
       return true;
     }
   });
-}
-
-/** A part loses the sign of a negative zero, as the manual says. */
-function unsignedContents(db: SqliteDatabase.Database): unknown {
-  return JSON.parse(JSON.stringify(contents(db)).replaceAll(/\|-0(?=[|"])/g, "|0"));
 }
 
 /** Drops a table's indexes, and then one of its columns. */
@@ -79,7 +72,7 @@ function expectSameRun(dice: Dice, shape: Shape, plain: SqliteDatabase.Database,
       if (runAll(plain, [{ statement: "COMMIT", parameters: [] }])[0]) return;
     } else {
       story.push(answer);
-      expect(answer).toMatch(REFUSALS);
+      expect(answer).toMatch(PART_REFUSALS);
       bench.abort(id(number));
       plain.exec("ROLLBACK");
     }

@@ -1,0 +1,81 @@
+/** A part commits the generated columns and index entries that its request saw, or it is refused with their name. */
+
+import { expect, test } from "vitest";
+import { partWarnings } from "../../../../../participant/resources/sqlite/index.ts";
+import { application } from "./application.ts";
+
+/** The application's `lower` also folds letters beyond ASCII, and its file has rows that it has written itself. */
+function withOwnLower(schema: string): ReturnType<typeof application> {
+  const app = application(schema);
+  app.own.function("lower", { deterministic: true }, (text: unknown) => String(text).toLowerCase());
+  app.own.exec("INSERT INTO tag (id, name) VALUES (1, 'Öl'), (2, 'Tea')");
+  return app;
+}
+
+const TAG = "CREATE TABLE tag (id INTEGER PRIMARY KEY, name TEXT, uses, code UNIQUE";
+const ON_EXPRESSION = `${TAG}); CREATE INDEX folded ON tag (lower(name))`;
+const PARTIAL = `${TAG}); CREATE INDEX oily ON tag (uses) WHERE lower(name) = 'öl'`;
+const STORED = `${TAG}, key AS (lower(name)) STORED)`;
+const VIRTUAL = `${TAG}, key AS (lower(name)))`;
+const INSERT = "INSERT INTO tag (name) VALUES ('ÖL')";
+
+test.each([
+  [STORED, INSERT, "the generated column tag.key"],
+  [STORED, "UPDATE tag SET uses = 1", "the generated column tag.key"],
+  [`${VIRTUAL}; CREATE INDEX keys ON tag (key)`, INSERT, "the index keys on the generated column tag.key"],
+  [ON_EXPRESSION, INSERT, "the index folded"],
+  [ON_EXPRESSION, "UPDATE tag SET name = 'Ä' WHERE id = 2", "the index folded"],
+  [ON_EXPRESSION, "UPDATE tag SET code = id", "the index folded"],
+  [ON_EXPRESSION, "DELETE FROM tag", "the index folded"],
+  [PARTIAL, INSERT, "the index oily"],
+  [PARTIAL, "DELETE FROM tag", "the index oily"],
+])("a value that nemcon computes differently is refused by name: %#", (schema, statement, subject) => {
+  const { bench, request } = withOwnLower(schema);
+  expect(request(1, statement)).toMatch(new RegExp(`^STATEMENT_REFUSED: .*${subject}`));
+  expect(partWarnings(bench.file)).toEqual([expect.stringContaining(subject)]);
+});
+
+test.each([
+  [STORED, "INSERT INTO tag (name) VALUES ('Jam'); DELETE FROM tag WHERE id = 1"],
+  [VIRTUAL, INSERT],
+  [ON_EXPRESSION, "UPDATE tag SET uses = 1; UPDATE tag SET name = 'Jam' WHERE id = 2"],
+  [ON_EXPRESSION, "UPDATE tag SET name = name; DELETE FROM tag WHERE id = 2"],
+  [PARTIAL, "DELETE FROM tag WHERE id = 2"],
+  [`${TAG}); CREATE INDEX j ON tag (lower(name)) WHERE id IS NOT NULL`, "DELETE FROM tag WHERE id = 2"],
+  [`${TAG}); CREATE INDEX j ON tag (name ->> 'a') WHERE json_valid(name)`, INSERT],
+])("a part commits if it writes no value that differs: %#", (schema, statement) => {
+  const { own, request, commit } = withOwnLower(schema);
+  expect(request(1, statement)).toBe("ok");
+  commit(1);
+  expect(own.pragma("integrity_check", { simple: true })).toBe("ok");
+});
+
+test("an index whose condition only compares columns gets no warning", () => {
+  const { bench } = application(`${VIRTUAL}; CREATE INDEX i ON tag (name) WHERE uses IS NULL AND (id IN (1, 2))`);
+  expect(partWarnings(bench.file)).toEqual([]);
+});
+
+const POSTS = `CREATE TABLE post (id INTEGER PRIMARY KEY, title, seen); CREATE TABLE tag (post, name, uses);
+  CREATE VIRTUAL TABLE search USING fts5(title, tags);
+  CREATE TRIGGER post_in AFTER INSERT ON post BEGIN INSERT INTO search (rowid, title, tags) VALUES (new.id, new.title, 'red'); END;
+  CREATE TRIGGER post_out AFTER DELETE ON post BEGIN DELETE FROM search WHERE rowid = old.id; END;
+  INSERT INTO post VALUES (1, 'lamp', 0); INSERT INTO tag VALUES (1, 'red', 0);`;
+const withRetag = (event: string): string => `${POSTS} CREATE TRIGGER retag AFTER ${event} ON tag BEGIN
+  UPDATE search SET tags = (SELECT 'blue' FROM post) WHERE rowid = 1; END`;
+
+test.each([
+  ["INSERT", "INSERT INTO tag VALUES (1, 'blue', 0)"],
+  ["UPDATE OF name", "UPDATE tag SET name = 'blue'"],
+  ["DELETE", "DELETE FROM tag"],
+])("a write to a search index by another table's trigger on %s is refused", (event, statement) => {
+  const { request } = application(withRetag(event));
+  expect(request(1, `UPDATE post SET seen = 1; ${statement}`)).toContain("The trigger retag writes the search index");
+});
+
+test.each(["INSERT", "UPDATE OF name", "DELETE"])(
+  "such a trigger on %s that has not fired refuses nothing",
+  (event) => {
+    const { request } = application(withRetag(event));
+    expect(request(1, "INSERT INTO post VALUES (2, 'desk', 0); UPDATE tag SET uses = 1")).toBe("ok");
+  },
+);
