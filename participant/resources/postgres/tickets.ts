@@ -6,27 +6,30 @@ import type { PartState } from "../external/tickets.ts";
 import { QUEUE_WAITS } from "../sql-common/lock-watch.ts";
 import { statement, type RunStatements, type ServerTickets, type SqlServerOptions } from "../sql-common/server.ts";
 import { BY_KEY, deleteMarks, listOf } from "./by-key.ts";
-import { hashBits, HERE, REFUSALS } from "./ticket-functions.ts";
+import { hashBits, HERE, REFUSALS, UNTOUCHED } from "./ticket-functions.ts";
 import { ticketSchemaOf } from "./ticket-schema.ts";
 
-/** A ticket that a crash loses only aborts its transaction, and the part's PREPARE forces this row, too. */
+/**
+ * A ticket that a crash loses only aborts its transaction, and the part's PREPARE forces this row, too. `UNTOUCHED` needs this
+ * statement to be the first of its transaction.
+ */
 const GIVE = `INSERT INTO nemcon.tickets (owner, id, hash, lock_ms)
   SELECT $1, unnest($2::text[]), unnest($3::text[]) || CASE $5::int WHEN 1 THEN '' ELSE ${HERE} END, $4 FROM set_config('synchronous_commit', 'off', true) ON CONFLICT DO NOTHING`;
 /** The tickets with the ids in $2. OFFSET keeps the planner from reading all rows of the owner, and filtering those. */
 const WANTED = `unnest($2::text[]) wanted
-  CROSS JOIN LATERAL (SELECT id, role, xmax FROM nemcon.tickets WHERE owner = $1 AND id = wanted OFFSET 0) own`;
+  CROSS JOIN LATERAL (SELECT id, role, xmax, ${UNTOUCHED} AS untouched FROM nemcon.tickets WHERE owner = $1 AND id = wanted OFFSET 0) own`;
 const FREE = "SELECT hash FROM nemcon.tickets WHERE owner = $1 AND id = $2";
 /** Returns whether it has deleted the row, and whether the row was there. */
 const deleteIf = (condition: string): string => `
   WITH deleted AS (DELETE FROM nemcon.tickets WHERE hash = (${FREE} ${condition} FOR UPDATE SKIP LOCKED) RETURNING 1)
   SELECT EXISTS (TABLE deleted), EXISTS (${FREE})`;
-const [RELEASE, WITHDRAW] = [deleteIf("AND xmax = 0"), deleteIf("")];
+const [RELEASE, WITHDRAW] = [deleteIf(`AND ${UNTOUCHED}`), deleteIf("")];
 const SESSIONS = `SELECT pid, id FROM ${WANTED} JOIN pg_stat_get_activity(NULL) ON backend_xid = own.xmax`;
 const CANCEL = `SELECT pg_cancel_backend(pid) FROM (${SESSIONS} OFFSET 0) holder
   WHERE pid IN (SELECT pid FROM pg_locks WHERE NOT granted)`;
 /** The name alone proves nothing: a service may run its last statement in another transaction than the one that joined. */
 const INSPECT_TICKETS_SQL = `
-  SELECT id, own.role::text, own.xmax = 0, prepared.transaction = own.xmax, current_setting('synchronous_standby_names') <> ''
+  SELECT id, own.role::text, own.untouched, prepared.transaction = own.xmax, current_setting('synchronous_standby_names') <> ''
   FROM ${WANTED} LEFT JOIN pg_prepared_xact() prepared
     ON gid = 'nc1:' || $1 || ':' || id AND pg_get_userbyid(ownerid) = current_user
     AND dbid = (SELECT oid FROM pg_database WHERE datname = current_database())`;

@@ -356,6 +356,23 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       expect(await balances()).toEqual([102, 100]);
     });
 
+    test.for(["VACUUM FREEZE", "VACUUM FULL"])("%s leaves a used ticket used, and a new one valid", async (vacuum) => {
+      const { client, bank, service, balances } = await oneBank();
+      const tx = await client.begin();
+      const [used, fresh] = [await ticketAt(tx), await ticketAt(tx)];
+      await service.join(used);
+      await service.db.query("ROLLBACK");
+      const traces = async () => (await bank.sql("SELECT count(*) FROM nemcon.tickets WHERE NOT xmax = 0")).join();
+      // An open snapshot of another session would keep the page from being frozen.
+      await until(
+        "the xmax is cleared",
+        async () => (await bank.sql(`${vacuum} nemcon.tickets`), (await traces()) === "0"),
+      );
+      await expect(service.adds(1)(used)).rejects.toMatchObject({ code: "NC001" });
+      await service.adds(1)(fresh);
+      expect([await tx.commit(), await balances()]).toMatchObject([notJoined("ticket 1 rolled back"), [100, 100]]);
+    });
+
     test("a ticket that is refused for another cause than a repeat does not run again", async () => {
       const { cluster, client } = await oneBank();
       const foreign = await callee((await cluster.bank(server, "b")).url);

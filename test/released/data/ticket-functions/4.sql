@@ -13,10 +13,10 @@ BEGIN
   PERFORM set_config('nemcon.joined', 'on', true);
   -- Participants up to 0.10.2 store the hash alone.
   FOREACH stored IN ARRAY ARRAY[wanted || '@' || (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint || ' ' || current_database(), wanted] LOOP
-    DELETE FROM nemcon.tickets own
-      WHERE own.hash = (SELECT hash FROM nemcon.tickets WHERE hash = stored AND xmax = 0 FOR UPDATE SKIP LOCKED)
-      RETURNING own.* INTO taken;
-    EXIT WHEN FOUND;
+    PERFORM FROM nemcon.tickets WHERE hash = stored AND xmax = 0 AND cmax = '0' FOR UPDATE SKIP LOCKED;
+    CONTINUE WHEN NOT FOUND;
+    DELETE FROM nemcon.tickets WHERE hash = stored RETURNING * INTO taken;
+    EXIT;
   END LOOP;
   IF taken.id IS NULL THEN
     RAISE 'nemcon: this ticket is in use, used, over, or not for this database' USING ERRCODE = 'NC001';
