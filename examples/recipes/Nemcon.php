@@ -382,6 +382,8 @@ final class NemconSidecar
 final class NemconPendingWork
 {
     private const OPEN_TIMEOUT_S = 5;
+    /** The sidecar holds its answer back while a signal waits, for as long as its times.stopMs. */
+    private const ANSWER_TIMEOUT_S = 300;
 
     /** @param resource $socket */
     private function __construct(private $socket)
@@ -405,7 +407,7 @@ final class NemconPendingWork
         }
         $body = $context === null ? '{}' : json_encode(['context' => $context], JSON_INVALID_UTF8_SUBSTITUTE);
         $headers = "Host: $address\r\nContent-Type: application/json\r\nContent-Length: " . strlen($body);
-        stream_set_timeout($socket, self::OPEN_TIMEOUT_S);
+        stream_set_timeout($socket, self::ANSWER_TIMEOUT_S);
         @fwrite($socket, "POST /v1/pending-work HTTP/1.1\r\n$headers\r\n\r\n$body");
         $head = @stream_get_line($socket, 65_536, "\r\n\r\n");
         return preg_match('/^\S+ 200\b/', (string) $head) ? new self($socket) : null;
@@ -569,16 +571,17 @@ final class NemconPart
      * Calls the listener after the decision, and before the proxy answers the client or runs the request again.
      *
      * @param Closure $listener gets `committed`, `aborted` or `discarded`, and whether the response is a 5xx
+     * @param bool $isFirst for a listener that releases a lock, since the others may wait for that lock's next taker
      * @return bool false if it will not be called, as for a request that is not the first of its chain
      */
-    public function onAnswer(Closure $listener): bool
+    public function onAnswer(Closure $listener, bool $isFirst = false): bool
     {
         if ($this->state !== 'open' || $this->context === 'unproxied') {
             return false;
         }
         $this->answer ??= NemconPendingWork::open($this->context) ?? false;
         if ($this->answer) {
-            $this->answerListeners[] = $listener;
+            $isFirst ? array_unshift($this->answerListeners, $listener) : $this->answerListeners[] = $listener;
         }
         return (bool) $this->answer;
     }
@@ -595,10 +598,15 @@ final class NemconPart
         $this->answer->close();
     }
 
+    public function isOnSqlite(): bool
+    {
+        return $this->db->getDriverName() === 'sqlite';
+    }
+
     /** Repeats writes that the abort has undone. Laravel's stores would swallow the refusal of SQLite's guards. */
     public function writeAgain(Closure $writes): void
     {
-        if ($this->db->getDriverName() !== 'sqlite') {
+        if (!$this->isOnSqlite()) {
             $writes();
             return;
         }
@@ -1200,7 +1208,7 @@ final class NemconSessionHandler implements SessionHandlerInterface, ExistenceAw
     /** @return bool whether the store must not get this change yet */
     private function hold(string $id, ?string $data): bool
     {
-        $this->awaitsAnswer ??= $this->part->onAnswer($this->save(...));
+        $this->awaitsAnswer ??= $this->part->onAnswer($this->save(...), isFirst: true);
         if ($this->awaitsAnswer) {
             $this->changes[$id] = $data;
         }
@@ -1217,11 +1225,20 @@ final class NemconSessionHandler implements SessionHandlerInterface, ExistenceAw
             if (!$this->isJoined) {
                 $this->apply($changes);
             } elseif ($answer === 'aborted') {
+                // The lock's next taker may have SQLite's file already, and would keep it while it waits.
+                if ($this->part->isOnSqlite()) {
+                    $this->releaseLocks();
+                }
                 $this->part->writeAgain(fn () => $this->apply($changes));
             }
         } finally {
-            array_map(fn (Lock $lock) => $lock->release(), $this->locks);
+            $this->releaseLocks();
         }
+    }
+
+    private function releaseLocks(): void
+    {
+        array_map(fn (Lock $lock) => $lock->release(), array_splice($this->locks, 0));
     }
 
     private function apply(array $changes): void

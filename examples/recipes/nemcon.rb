@@ -137,6 +137,8 @@ module Nemcon
   # An open connection that tells the sidecar of work that follows the response.
   class PendingWork
     OPEN_TIMEOUT_S = 5
+    # The sidecar holds its answer back while a signal waits, for as long as its times.stopMs.
+    ANSWER_TIMEOUT_S = 300
 
     # With a context, the proxy holds the client's answer and any rerun until the connection is closed.
     # Returns nil if the sidecar does not offer this.
@@ -146,7 +148,7 @@ module Nemcon
       body = JSON.generate({ context: context }.compact)
       headers = "Host: #{url.host}:#{url.port}\r\nContent-Type: application/json\r\nContent-Length: #{body.bytesize}"
       socket.write("POST /v1/pending-work HTTP/1.1\r\n#{headers}\r\n\r\n#{body}")
-      head = socket.gets("\r\n\r\n") if socket.wait_readable(OPEN_TIMEOUT_S)
+      head = socket.gets("\r\n\r\n") if socket.wait_readable(ANSWER_TIMEOUT_S)
       head&.match?(/\A\S+ 200\b/) ? new(socket) : socket.close
     rescue Failure, SystemCallError, SocketError, IOError
       socket&.close
@@ -198,7 +200,9 @@ module Nemcon
   class Deferred
     Work = Struct.new(:local_state, :block, :is_undone)
     THREADS = ThreadGroup.new
-    at_exit do
+    at_exit { Deferred.await_all }
+
+    def self.await_all
       deadline = Time.now + 10
       waiting = THREADS.list.select { _1.name == "nemcon" }.reject { _1.join([deadline - Time.now, 0].max) }
       Nemcon.log("The process ends before the work that follows #{waiting.size} decisions.") if waiting.any?
@@ -900,8 +904,17 @@ module Nemcon
 
       # The copy remembers what this transaction did, also if the request saves the record again.
       copy = clone
+      copy.nemcon_detach unless frozen?
       Nemcon.part.defer { |has_committed| has_committed ? copy.committed! : copy.rolledback! }
       super(should_run_callbacks: false)
+    end
+
+    protected
+
+    # A clone shares its values with the record, so it would show later assignments as unsaved changes.
+    def nemcon_detach
+      @attributes = @attributes.deep_dup
+      @mutations_from_database = nil
     end
   end
 
@@ -925,6 +938,14 @@ module Nemcon
     def initialize(name)
       super()
       define_method(name) { |&block| super() { Nemcon.after_commit(&block) } }
+    end
+  end
+
+  # Puma restarts by `exec`, which runs no `at_exit`.
+  module Restarts
+    def exec(...)
+      Deferred.await_all
+      super
     end
   end
 
@@ -979,6 +1000,7 @@ module Nemcon
     end
 
     Net::HTTP.prepend(Calls)
+    Kernel.singleton_class.prepend(Restarts)
     Rack::Session::Abstract::Persisted.prepend(SessionStore::Installation)
     Thread.prepend(Threads)
     Thread.singleton_class.prepend(ThreadStarts)

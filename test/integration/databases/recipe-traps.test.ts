@@ -198,6 +198,7 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     await joined(["SAVE 3 5", "SAVE 3 6"], async () => !/created|updated/.test(log()));
     await logs("updated 3 to 6");
     expect(log()).toContain("created 3 with 5 by anna");
+    expect(log()).not.toContain("unsaved changes");
     await joined(["SAVE 3 5"], async () => false);
     await logs("rolled back 3");
     expect(log()).not.toContain("created");

@@ -132,6 +132,7 @@ class Stock < ActiveRecord::Base
   after_create_commit { Rails.logger.error("created #{id} with #{saved_changes["free"][1]} by #{Current.user}") }
   after_update_commit { Rails.logger.error("updated #{id} to #{saved_changes["free"][1]}") }
   after_rollback { Rails.logger.error("rolled back #{id}") }
+  after_commit { Rails.logger.error("unsaved changes of #{id}") if changed? }
 end
 
 class StepJob < ActiveJob::Base
@@ -222,6 +223,7 @@ class Steps
     when "STREAM" then @streamed = Enumerator.new { |body| body << run(rest).to_json }
     when "WAIT" then sleep 0.005 until File.exist?(rest)
     when "DIE" then die(rest)
+    when "EXEC" then Kernel.exec("true")
     when "REFUSE" then refuse(rest)
     when "REJECT" then raise Rejection, rest
     when "ESCAPE" then raise Escape
@@ -258,7 +260,8 @@ class Steps
 
   def save(id, free)
     Current.user = "anna"
-    Stock.find_or_initialize_by(id: id).update!(free: free)
+    stock = Stock.find_or_initialize_by(id: id)
+    stock.update!(free: free).tap { stock.free = nil unless db.open_transactions > 1 }
   end
 
   def after_response(step)

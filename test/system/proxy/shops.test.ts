@@ -331,7 +331,20 @@ describe.skipIf(isMissing("postgres") || FRAMEWORKS.some(isFrameworkMissing))("a
       },
     );
 
-    test("a stop of the sidecar waits for the work after a decision", async () => {
+    // It ends the application, as the next test does, so each of Rails' shops has one of them.
+    const restarts = shop.framework === "rails" && shop.kind === "sqlite";
+    test.runIf(restarts)("a restart of Puma waits for the work after a decision", async () => {
+      const order = newOrder();
+      expect(await post([`AFTER COMMIT ${order.wait}`, `MAIL mail of ${order.name}`])).toBe(200);
+      const restarted = post([`LOG restart of ${order.name}`, "EXEC"], "/plain").catch(() => null);
+      await logs(`restart of ${order.name}`);
+      await answers(place().application);
+      order.goOn();
+      await restarted;
+      expect(timesLogged(`mail of ${order.name}`)).toBe(1);
+    });
+
+    test.skipIf(restarts)("a stop of the sidecar waits for the work after a decision", async () => {
       const order = newOrder();
       expect(await post([`AFTER COMMIT ${order.wait}`, `MAIL mail of ${order.name}`])).toBe(200);
       const stopped = sidecars.get(shop.name)!.kill("SIGTERM");
