@@ -44,8 +44,8 @@ export function failureOfAnswer(name: string, { status, failure, rollback }: Ans
 }
 
 export class HeldBodies {
+  readonly tooLarge: WholeResponse;
   private readonly options: Pick<ProxyOptions, "timeoutMs" | "maxBytes">;
-  private readonly tooLarge: WholeResponse;
   private bytes = 0;
 
   constructor(options: HeldBodies["options"]) {

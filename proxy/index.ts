@@ -45,6 +45,7 @@ const SERVER_OPTIONS: ServerOptions = {
 };
 /** A failure of each kind is logged at most so often, since overload would flood the log. */
 const LOGGED_PER_SECOND = 10;
+const TOO_LARGE = "Its body is too long to hold. Raise --proxy-max-bytes, or name its path in --atomic-except.";
 const IDLE_CHECK_MS = 20;
 
 export class ApplicationProxy {
@@ -72,7 +73,8 @@ export class ApplicationProxy {
     const onUnanswered: OnUnanswered = (request, { message }) =>
       this.noteFailure(request, { reason: "RESOURCE_FAILED", detail: message });
     const upstream = { maxBytes: options.maxBytes, onUnanswered };
-    const cookieFor = (request: IncomingMessage): string | null => this.atomic.owners.cookieFor(request);
+    const cookieFor = (request: IncomingMessage, answer: IncomingMessage): string | null =>
+      this.atomic.owners.cookieFor(request, answer);
     this.application = new Upstream(options.application, { ...upstream, cookieFor });
     this.watch = new ApplicationWatch(options.application);
     this.routes = new AtomicRoutes(options.atomic, options.exceptions);
@@ -183,6 +185,8 @@ export class ApplicationProxy {
     const answer = await this.bodies
       .hold(response, (held) => this.answerInSpan(`proxy.${kind}`, held, ticket))
       .finally(() => this.inFlight.delete(request));
+    // A browser's script seldom shows this response.
+    if (answer === this.bodies.tooLarge) this.noteFailure(request, { reason: "MESSAGE_TOO_LARGE", detail: TOO_LARGE });
     if (this.drained !== null) response.shouldKeepAlive = false;
     send(response, answer);
   }

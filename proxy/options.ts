@@ -74,18 +74,28 @@ export function readProxy({
   if (addresses.length !== 2 || !addresses.every((each) => ADDRESS.test(each) && URL.canParse(`http://${each}`)))
     throw usage("--proxy takes two addresses as LISTEN=APPLICATION, such as 0.0.0.0:8080=127.0.0.1:3000.");
   if (listen === application) throw usage("--proxy has one address twice. Let the application listen on another port.");
+  const callees = readCallees(call);
+  for (const { port } of callees) {
+    if ([listen, application].some((each) => isLocal(each) && each.endsWith(`:${port}`)))
+      throw usage(`--call has the port ${port}, which --proxy has too. Give the call a free port.`);
+  }
   return {
     listen,
     application: new URL(`http://${application}`),
     atomic: atomic.map((each) => checkPrefix("--atomic", each)),
     exceptions,
-    callees: readCallees(call),
+    callees,
     keyUser: readHeader("--key-user", keyUser ?? proxyDefaults.keyUser, "X-Api-Key"),
     keyTenant: readHeader("--key-tenant", keyTenant ?? proxyDefaults.keyTenant, "X-Forwarded-Host"),
     maxBytes: proxyMaxBytes ?? proxyDefaults.maxBytes,
     atOnce: atomicAtOnce ?? proxyDefaults.atOnce,
     timeoutMs: atomicTimeoutMs ?? proxyDefaults.timeoutMs,
   };
+}
+
+/** Whether an address takes the same connections as 127.0.0.1 with its port. */
+function isLocal(address: string): boolean {
+  return /^(?:127\.0\.0\.1|localhost|0\.0\.0\.0):/.test(address);
 }
 
 /** A pattern would match nothing, and its requests would commit alone. */

@@ -22,9 +22,10 @@ export class AtomicRoutes {
     return this.prefixes.some((prefix) => spellings.some((spelling) => this.matches(spelling, prefix)));
   }
 
-  /** An exception covers whole segments, and holds only against shorter prefixes. */
+  /** An exception covers whole segments, also with a format such as .json, and holds only against shorter prefixes. */
   private matches(path: string, prefix: string): boolean {
-    const excepts = (each: string): boolean => each.length > prefix.length && `${path}/`.startsWith(`${each}/`);
+    const excepts = (each: string): boolean =>
+      each.length > prefix.length && path.startsWith(each) && /^(?:$|\/|\.\w+$)/.test(path.slice(each.length));
     return path.startsWith(prefix) && !this.exceptions.some(excepts);
   }
 }

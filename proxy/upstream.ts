@@ -32,8 +32,8 @@ export interface UpstreamOptions {
   /** The longest body of a held response. */
   readonly maxBytes: number;
   readonly onUnanswered: OnUnanswered;
-  /** @returns a cookie that goes with those of a response; null: none */
-  readonly cookieFor?: (request: IncomingMessage) => string | null;
+  /** @returns a further cookie for a response; null: none */
+  readonly cookieFor?: (request: IncomingMessage, answer: IncomingMessage) => string | null;
 }
 
 /** A held response is longer than the limit. */
@@ -172,7 +172,7 @@ export class Upstream {
   }
 
   private headersFor(request: IncomingMessage, answer: IncomingMessage): RawHeaders {
-    const cookie = "set-cookie" in answer.headers ? (this.options.cookieFor?.(request) ?? null) : null;
+    const cookie = this.options.cookieFor?.(request, answer) ?? null;
     return cookie === null ? headersForClient(answer) : [...headersForClient(answer), "Set-Cookie", cookie];
   }
 

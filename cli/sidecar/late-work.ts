@@ -25,10 +25,13 @@ export class LateWork {
   /** Calls `signal` when no work is open, or after the limit. @returns how much work was still open then */
   async signalWhenDone(signal: () => void, limitMs: number): Promise<number> {
     const ended = Promise.withResolvers<void>();
-    this.signalled = Promise.all([this.signalled, ended.promise]);
+    const earlier = this.signalled;
+    this.signalled = ended.promise;
+    // php-fpm loses a signal that arrives while it reloads.
+    await earlier;
     await Promise.race([Promise.all(this.open), sleep(limitMs, undefined, { ref: false })]);
     signal();
-    setTimeout(ended.resolve, SIGNAL_MS).unref();
+    setTimeout(ended.resolve, this.isUsed ? SIGNAL_MS : 0);
     return this.open.size;
   }
 }

@@ -27,6 +27,7 @@ test.each<[ProxyFlags, string]>([
   [{ proxy, atomic: ["/"], keyUser: "a,b" }, "one header"],
   [{ proxy, atomic: ["/"], keyTenant: "a,b" }, "one header"],
   [{ proxy, keyTenant: "none" }, "need --atomic"],
+  [{ proxy: "a:1=127.0.0.1:2", call: ["2=a@http://a"] }, "a free port"],
   [{ proxyMaxBytes: 1 }, "need --proxy"],
   [{ proxy, atomic: ["/"], atomicExcept: ["/a/*"] }, "no pattern"],
   [{ proxy, atomic: ["/a", "/b/c"], atomicExcept: ["/b"] }, "excepts nothing"],
@@ -73,6 +74,8 @@ test.each(["/", "/order", "/a/orders", "/a?next=/../orders", "http://orders/", "
 test.each([
   ["/admin", false],
   ["/admin/photos?a=b", false],
+  ["/admin.json", false],
+  ["/admin.v2/a", true],
   ["/administrators", true],
   ["/admin/orders/1", true],
   ["/admin/../orders", true],

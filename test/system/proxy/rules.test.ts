@@ -425,6 +425,7 @@ describe("an atomic request", () => {
   test("is refused before its body is sent, if it expects a 100 and is too long", async () => {
     const head = `POST /orders HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: ${2 * MIB}\r\n\r\n`;
     expect(await raw(head)).toMatch(/^HTTP\/1.1 413 [^]*--proxy-max-bytes/);
+    await expect.poll(() => sidecar.said).toContain("--atomic-except");
   });
 
   test.each([
@@ -526,8 +527,9 @@ describe("an Idempotency-Key", () => {
       (await fetch(at(places.bank.front) + path, { headers: { cookie } })).headers.getSetCookie();
     const [ann, bob] = [await cookiesFrom("/"), await cookiesFrom("/")].map((all) => all[1]!.split(";")[0]!);
     expect([await cookiesFrom("/logo.png"), await cookiesFrom("/", ann)]).toEqual([[], ["s=1"]]);
+    const carl = (await cookiesFrom("/", "s=3"))[1]!.split(";")[0];
     const replays = [];
-    for (const [host, Cookie] of [`s=1; ${ann}`, `${ann}; s=2`, `s=2; ${bob}`, "s=3", "s=3"].entries()) {
+    for (const [host, Cookie] of [`s=1; ${ann}`, `${ann}; s=2`, `s=2; ${bob}`, "s=3", `s=3; ${carl}`].entries()) {
       const { headers } = await exchange(places.bank.front, { "Idempotency-Key": order, Cookie, Host: `h${host}` });
       replays.push("idempotent-replayed" in headers);
     }
