@@ -232,6 +232,26 @@ test("a key waits until the parking of its message is stored, and that message i
   expect([topic.effects(), await topic.parked()]).toEqual([[3, 4, 2], [1]]);
 });
 
+test("a parking whose outcome is unknown is repeated before its key goes on", async () => {
+  const topic = await openTopic();
+  topic.receiver.answer = ({ position }) => (position === 1 ? threw : accepted);
+  await topic.send(["a", "a", "b"]);
+  const { client } = topic;
+  const submit = client.submit.bind(client);
+  const unknown = { kind: "unknown", transaction: null, detail: "", howToAsk: "" } as const;
+  let isLost = true;
+  client.submit = (request) => {
+    const isParking = request.branches.some(({ operations }) => operations.some((operation) => "fail" in operation));
+    return isLost && isParking ? Promise.resolve(unknown) : submit(request);
+  };
+  topic.start({ attempts: 1 });
+  await trickle(topic, 5);
+  expect([topic.effects().includes(2), await topic.parked()]).toEqual([false, []]);
+  isLost = false;
+  await topic.cluster.run(30_000);
+  expect([topic.effects().includes(2), await topic.parked()]).toEqual([true, [1]]);
+});
+
 test("a final answer ends the relay, which keeps that message", async () => {
   const topic = await openTopic();
   topic.receiver.answer = ({ position }) => (position === 2 ? { kind: "final", why: "It is gone" } : accepted);

@@ -181,6 +181,11 @@ for (const kind of ["mariadb", "mysql"] as const)
       },
     );
 
+    test("a member's function does not see the id of the member before it, whatever the first one has done", async () => {
+      const { convoy } = participant();
+      expect(await convoy(["SELECT 1"], [NEW_ITEM], ["SELECT last_id()"])).toEqual(["1", "", "0"]);
+    });
+
     test("a member's function gets no counts of rows from an earlier member", async () => {
       const { convoy } = participant();
       const run = () => convoy([THREE_ROWS], [LAST], [THREE_ROWS, "SELECT FOUND_ROWS()"], [LAST]);

@@ -7,7 +7,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.ts";
-import { Bench, describeAnswer, id, redoOf, sql, voteOf } from "./bench.ts";
+import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "./bench.ts";
 import { Dice, randomShape, randomStatement, type Shape } from "./generate.ts";
 import { isSchema, show } from "./plain.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
@@ -143,6 +143,37 @@ test.each([true, false])("a yes can always be kept; nobody else writes: %s", { t
   const { committed, together, written, refused } = counts;
   const told = isAlone ? [committed, together] : [committed, together, written, refused];
   expect(Math.min(...told) / runs, JSON.stringify(counts)).toBeGreaterThanOrEqual(least);
+});
+
+const seeds = Array.from({ length: Math.ceil(runs / 3) }, (_, at) => first + at);
+
+test.for(seeds)("new keys never conflict by their hidden rowids, and a rowid that was told stays: seed %i", (seed) => {
+  const dice = new Dice(seed);
+  const bench = new Bench(`CREATE TABLE t (${dice.one(["name TEXT PRIMARY KEY", "name, n, PRIMARY KEY (name, n)"])})`);
+  onTestFinished(() => bench.close());
+  const promised = new Map<string, Uint8Array>();
+  const told = new Map<string, unknown>();
+  const commit = (transaction: string): void => {
+    promised.delete(transaction);
+    expect(bench.commit(transaction)).toEqual([{ kind: "applied", outcome: "ok" }]);
+    const rowid = told.get(transaction) ?? expect.any(BigInt);
+    expect(bench.rows("SELECT rowid FROM t WHERE name = ?", transaction)).toEqual([[rowid]]);
+  };
+  for (let number = 1; number <= 30; number += 1) {
+    const transaction = id(number);
+    const tells = dice.chance(0.3);
+    const answer = bench.prepare(
+      transaction,
+      sql([`INSERT INTO t (name) VALUES (?)${tells ? " RETURNING rowid" : ""}`, [transaction]]),
+    );
+    promised.set(transaction, redoOf(answer));
+    if (tells) told.set(transaction, resultsOf(answer)[0]?.rows[0]?.[0]);
+    if (dice.chance(0.25)) bench.restart(Object.fromEntries(promised));
+    if (dice.chance(0.5)) bench.outsideRun("INSERT INTO t (name) VALUES (?)", [`outside ${number}`]);
+    while (promised.size > 0 && dice.chance(0.5)) commit(dice.one([...promised.keys()]));
+  }
+  for (const transaction of promised.keys()) commit(transaction);
+  expect(bench.alarms).toEqual([]);
 });
 
 test("on a full disk nothing new is promised, what only reads is served, and what was promised is kept", () => {
