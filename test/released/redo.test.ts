@@ -1,7 +1,7 @@
 /**
  * Redos as releases wrote them. Version 8 of 0.21.0 has two searches in one table, prepared under `foreignKeys: off`.
  * Version 9 of 0.21.1 has a replaced row, and a new one whose hidden rowid may move. The prepared part of 0.22.0 comes
- * with the tables and triggers of its file.
+ * with the tables and triggers of its file. The updates of one row of 0.23.0 list no locks, and the second has a key.
  */
 
 import { readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { id, sql, voteOf } from "../participant/resources/sqlite/bench.ts";
 import { openBench } from "../participant/resources/sqlite/open-bench.ts";
 import { application } from "../participant/resources/sqlite/parts/application.ts";
 
-function fixtureOf(version: number | "of-part") {
+function fixtureOf(version: number | "of-part" | "of-update") {
   const text = readFileSync(new URL(`data/redo-${version}.json`, import.meta.url), "utf8");
   return JSON.parse(text) as { schema: string; objects?: string[]; branches: { redo: string }[] };
 }
@@ -50,4 +50,19 @@ test("a prepared part keeps its file's turn and its table, commits, and is follo
   expect(request(3, "INSERT INTO t (v) VALUES ('c')")).toBe("ok");
   commit(3);
   expect(bench.rows("SELECT id, v FROM t ORDER BY id").join(" ")).toBe("2,b 3,c");
+});
+
+test("updates of one row whose redos list no locks keep their rows and their key, and commit", () => {
+  const { schema, branches } = fixtureOf("of-update");
+  const bench = openBench(schema);
+  bench.restart(redosOf(branches));
+  const key = { caller: "shop", key: "a", payload: Buffer.from("r") };
+  const others = bench.prepareAll([
+    { transaction: id(3), operations: sql("DELETE FROM t WHERE id = 1") },
+    { transaction: id(4), operations: sql("SELECT sum(n) FROM t") },
+    { transaction: id(5), operations: sql("DELETE FROM t WHERE id = 3"), key },
+  ]);
+  expect(others.map(voteOf)).toEqual(["CONFLICT", "CONFLICT", "KEY_IN_PROGRESS"]);
+  bench.commit(id(1), id(2));
+  expect(bench.rows("SELECT n FROM t UNION ALL SELECT key FROM nemcon_keys").join()).toBe("1,7,0,a");
 });

@@ -13,8 +13,6 @@ import type { SqliteBranch } from "../rows/branch.ts";
 import { counted, differenceFrom, writeImages } from "../rows/images.ts";
 import { refusedTogether } from "../rows/index-trial.ts";
 import type { Changes } from "../rows/redo.ts";
-import type { UpdateBranch } from "../rows/updates.ts";
-import type { Schema } from "../statements/schema.ts";
 import { whatIsWrong, type FileWatch } from "./file-watch.ts";
 import type { OpenBranches } from "./open.ts";
 
@@ -42,10 +40,8 @@ export class Commits {
   confirm(transactions: readonly TransactionId[]): ReadonlyMap<TransactionId, ResourceResult> {
     const { schema, rows } = this.file.refreshSchema();
     const now = this.file.outside();
-    if (now !== this.open.checkedAt) this.open.settleUpdates();
-    const others = transactions.filter((transaction) => !this.confirmUpdate(transaction, schema));
     // All of them first: where the disk is full it throws, and is called again.
-    const looked = others.map((transaction) => {
+    const looked = transactions.map((transaction) => {
       const branch = this.open.branchIn(["voting", "prepared"], transaction);
       const isSeen = branch.seenAt === now;
       if (!isSeen) this.file.renumber(transaction, branch);
@@ -106,24 +102,19 @@ export class Commits {
   apply(calls: readonly ResourceCall[]): readonly (ResourceResult | null)[] {
     // First of all: under a new schema what branches hold is taken anew.
     if (calls.some(({ request }) => request.act === "commit")) this.file.refreshSchema();
-    if (this.file.outside() !== this.open.checkedAt) this.open.settleUpdates();
-    const updates: UpdateBranch[] = [];
     const commits: { readonly transaction: TransactionId; readonly branch: SqliteBranch }[] = [];
     const own: EndedBranch[] = [];
     for (const { transaction, request } of calls) {
-      const update = this.open.updates.get(transaction);
       if (request.act === "abort") this.tables.order.aborted(transaction);
-      this.open.guards?.release(update ?? this.open.branches.get(transaction));
+      this.open.guards?.release(this.open.branches.get(transaction));
       if (request.act === "abort") this.over.push(transaction);
-      else if (update !== undefined) updates.push(update);
       else if (request.act === "commit")
         commits.push({ transaction, branch: this.open.branchIn(["prepared"], transaction) });
     }
-    const damaged = commits.length + updates.length === 0 ? null : this.commitAll(commits, updates);
+    const damaged = commits.length === 0 ? null : this.commitAll(commits);
     for (const { transaction, branch } of commits)
       if (branch.own.length > 0)
         own.push({ transaction, changes: damaged?.has(transaction) === true ? [] : branch.own });
-    for (const { transaction, used } of updates) if (used !== null) own.push({ transaction, changes: [used.change] });
     if (own.length > 0) this.changedTables = [...this.changedTables, ...this.tables.apply(own)];
     return calls.map(({ transaction, request }) => {
       if (request.act !== "commit") return null;
@@ -137,7 +128,6 @@ export class Commits {
   /** @returns what was found damaged, in words; null: nothing */
   private commitAll(
     commits: readonly { readonly transaction: TransactionId; readonly branch: SqliteBranch }[],
-    updates: readonly UpdateBranch[],
   ): Map<TransactionId, string> | null {
     const { schema, rows } = this.file.refreshSchema();
     const outside = this.file.outside();
@@ -149,7 +139,7 @@ export class Commits {
       if (commit.branch.seenAt === outside && !firesIndexTriggers(schema, commit.branch.changes))
         checked.push(commit.branch.changes);
       else unchecked.push(commit);
-    counted(rows, schema, () => writeImages(rows, schema, checked, updates));
+    counted(rows, schema, () => writeImages(rows, schema, checked));
     if (unchecked.length === 0) return null;
     const damaged = new Map<TransactionId, string>();
     for (const { transaction, branch } of unchecked) {
@@ -166,15 +156,6 @@ export class Commits {
       damaged.set(transaction, detail);
     }
     return damaged;
-  }
-
-  /** Nothing outside has changed since it was planned. @returns false: the branch is more than an update */
-  private confirmUpdate(transaction: TransactionId, schema: Schema): boolean {
-    const update = this.open.updates.get(transaction);
-    if (update === undefined) return false;
-    update.isPrepared = true;
-    this.open.guards?.holdUpdate(update, schema);
-    return true;
   }
 
   applied(): void {

@@ -13,14 +13,11 @@ import {
   type BranchWork,
   type OperationResult,
   type PartAct,
-  type TransactionKey,
 } from "../../../../runtime/values/index.ts";
 import { isLockedOut } from "../../../../runtime/write-turns/index.ts";
 import {
   inOrder,
   isAlwaysKept,
-  isExpired,
-  lockOfKey,
   usedKey,
   workOnTables,
   type BranchKey,
@@ -38,9 +35,8 @@ import { locksOfFailure, obstacleBehind, obstacleOf, type Obstacle } from "../pr
 import { newBranch, pinRowidsOf, type SqliteBranch } from "../rows/branch.ts";
 import { ownTableLock, type Lock } from "../rows/locks.ts";
 import { ReadSet } from "../rows/read-set.ts";
-import { locksOfUpdate, packRedo, packUpdate, unpackRedo, type KeyMark } from "../rows/redo.ts";
+import { packRedo, unpackRedo } from "../rows/redo.ts";
 import { newRowsOf } from "../rows/renumbering.ts";
-import type { Image, RowUpdate } from "../rows/rows.ts";
 import { failureOf } from "../statements/failure.ts";
 import type { FileWatch } from "./file-watch.ts";
 import type { OpenBranches } from "./open.ts";
@@ -102,9 +98,6 @@ export class Executor {
     }
     try {
       this.file.lookOutside();
-      this.session.planner?.readAhead(works);
-      const keys = works.map((work) => work?.heading).filter((heading) => heading?.kind === "key");
-      this.session.areKeysNew = keys.length > 0 && !this.tables.keys.hasAny(keys);
       return this.runAll(calls, works);
     } finally {
       this.session.endSnapshot();
@@ -236,8 +229,6 @@ export class Executor {
     if (request.act !== "work" && request.act !== "prepare") throw new Error(`${request.act} is not executed`);
     // A rerun takes the write lock before it reads, so that a writer which began before the rerun's claim has ended.
     const mayPlan = this.mayPlan && !this.open.turns.isRerun(transaction);
-    const updated = mayPlan && request.act === "prepare" && work !== null ? this.updateRow(call, work) : null;
-    if (updated !== null) return updated;
     const branch = this.open.branches.get(transaction) ?? newBranch();
     const refusal = this.refuseIfInvalidated(call, branch);
     if (refusal !== null) return refusal;
@@ -302,67 +293,6 @@ export class Executor {
     const fits = brokenKey === null && (changes.rows.length === 0 || seenAt === this.open.checkedAt);
     const pinRowids = (): void => pinRowidsOf(branch);
     return { changes, lastInsertRowid, lastChanges, transaction, others: this.open, fits, pinRowids };
-  }
-
-  /** The way of a branch that is one update of one row (rows/updates.ts). @returns null: it has to take another one */
-  private updateRow({ transaction, began }: ResourceCall, work: ResolvedWork): ResourceAnswer | null {
-    const { heading, operations } = work;
-    const operation = operations[0];
-    if (operation?.kind !== "sql" || operations.length > 1) return null;
-    if (this.open.branches.has(transaction) || (this.options.shortage?.() ?? null) !== null) return null;
-    const planned = this.session.planner?.updateRow(operation) ?? null;
-    if (planned === null) return null;
-    let used: KeyMark | null = null;
-    if (heading.kind !== "none") {
-      if (heading.kind !== "key" || (this.options.fullStore?.(work) ?? null) !== null) return null;
-      // In the text of a lock a NUL ends the caller's name.
-      if (heading.caller.includes("\0") || !this.isUnused(heading)) return null;
-      const { caller, key, payload } = heading;
-      const mark = { caller, key, payload, results: payload.length === 0 ? payload : ONE_ROW, value: "" };
-      // The row gets its age at the commit.
-      used = { key: heading, change: usedKey(transaction, mark, 0) };
-    }
-    if (!this.mayLock(transaction, planned.update, planned.before, used)) return null;
-    this.ways.planned += 1;
-    const vote = { began, votedAtOnce: true, ignoresForeignKeys: this.options.foreignKeys === "off" };
-    const redo = packUpdate(planned.update, planned.before, vote, used);
-    const { table, key, after, columns } = planned.update;
-    const isPrepared = false;
-    this.open.updates.add({
-      table,
-      key,
-      before: planned.before,
-      after,
-      columns,
-      transaction,
-      began,
-      redo,
-      used,
-      isPrepared,
-      held: null,
-    });
-    return { kind: "prepared", vote: "yes", redo, result: ONE_ROW };
-  }
-
-  /** Whether no transaction that committed here has used the key. One that is under way holds the key's lock. */
-  private isUnused({ caller, key }: TransactionKey): boolean {
-    if (isExpired(key, this.tables.keysDeletedTo)) return false;
-    return this.session.areKeysNew || this.tables.get("keys", { caller, key }) === null;
-  }
-
-  private mayLock(
-    transaction: TransactionId,
-    { table, key, after }: RowUpdate,
-    before: Image,
-    used: KeyMark | null,
-  ): boolean {
-    if (this.open.updates.has(table, key, used)) return false;
-    if (this.open.lockTable.isEmpty) return true;
-    const locks = locksOfUpdate(table.id, key, [{ table, row: { key, before, after } }]);
-    return (
-      this.open.lockTable.clashes(transaction, used === null ? locks : [...locks, ownTableLock(lockOfKey(used.key))])
-        .length === 0
-    );
   }
 
   private tryOut(

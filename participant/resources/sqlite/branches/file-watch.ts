@@ -73,7 +73,6 @@ export class FileWatch {
 
   /** Every branch's changes, locks and guards are those of the schema that is there: no list of values meets other columns. */
   private followSchema({ schema, rows }: { readonly schema: Schema; readonly rows: Rows }): void {
-    this.open.settleUpdates();
     const migration = String(rows.prepare(META_VALUE).get(MIGRATION_KEY));
     const wasMigrated = migration !== this.lastMigration;
     this.lastMigration = migration;
@@ -101,7 +100,6 @@ export class FileWatch {
   lookOutside(): void {
     const now = this.outside();
     if (now === this.open.checkedAt) return;
-    this.open.settleUpdates();
     this.open.checkedAt = now;
     if (this.open.branches.size === 0) return;
     const { schema, rows } = this.refreshSchema();

@@ -11,9 +11,8 @@ import { newBranch, type SqliteBranch } from "../rows/branch.ts";
 import type { Guards } from "../outside/guards.ts";
 import { HighestInserts } from "../rows/highest.ts";
 import { type Lock, LockTable } from "../rows/locks.ts";
-import { type RowChange, unpackRedo } from "../rows/redo.ts";
+import type { RowChange } from "../rows/redo.ts";
 import { rowKeyText } from "../rows/rows.ts";
-import { UpdateBranches } from "../rows/updates.ts";
 import type { Schema } from "../statements/schema.ts";
 import { WriteTurns } from "../write-turns/write-turns.ts";
 
@@ -22,8 +21,7 @@ export class OpenBranches implements Others {
   readonly guards: Guards | null;
   readonly turns: WriteTurns;
   readonly branches = new SequenceMap<TransactionId, SqliteBranch>();
-  readonly updates = new UpdateBranches();
-  readonly lockTable = new LockTable((lock) => this.updates.holdersOf(lock));
+  readonly lockTable = new LockTable();
   readonly fileTurn = new FileTurn();
   readonly highest = new HighestInserts();
   /** The count of other programs' writes at which branches were last compared with the file. */
@@ -35,28 +33,8 @@ export class OpenBranches implements Others {
     this.guards = guards;
   }
 
-  /** Makes ordinary branches of those that are one update: all that may happen to a branch may happen to them now. */
-  settleUpdates(): void {
-    for (const row of this.updates.takeAll()) {
-      const { transaction, began, redo, isPrepared, held, table } = row;
-      const { signatures, rows, marks, locks, own } = unpackRedo(redo);
-      const made = { signatures, rows, marks };
-      const phase = isPrepared ? "prepared" : "voting";
-      const seenAt = this.checkedAt;
-      this.lockTable.takeAnyway(
-        transaction,
-        locks.map((lock) => (lock.mode === "change" ? { ...lock, slices: [{ table, row }] } : lock)),
-      );
-      const votedAtOnce = true;
-      const kept = { began, votedAtOnce, changes: made, made, own, seenAt, held };
-      this.branches.set(transaction, { ...newBranch(), phase, ...kept });
-    }
-  }
-
   /** @param requester wants a lock of the transaction */
   holder(transaction: TransactionId, requester: TransactionId): LockHolder {
-    const update = this.updates.get(transaction);
-    if (update !== undefined) return { transaction, began: update.began, phase: "voted-at-once" };
     const { phase, began, votedAtOnce, runsOnce } = this.branches.get(transaction) ?? newBranch();
     // The requester waits for it, as for a branch that can no longer give way.
     if (runsOnce && !this.isWaitingFor(transaction, requester)) return { transaction, began, phase: "voted" };
@@ -126,10 +104,6 @@ export class OpenBranches implements Others {
   }
 
   private release(transaction: TransactionId): void {
-    if (this.updates.delete(transaction)) {
-      this.lockTable.noteReleased();
-      return;
-    }
     if (this.fileTurn.of(transaction) !== null) this.fileTurn.part = null;
     this.guards?.release(this.branches.get(transaction));
     this.branches.delete(transaction);
@@ -139,14 +113,11 @@ export class OpenBranches implements Others {
 
   keyOf(transaction: TransactionId): TransactionKey | null {
     const branch = this.branches.get(transaction);
-    return branch === undefined
-      ? (this.updates.get(transaction)?.used?.key ?? null)
-      : (branch.key ?? keyIn(branch.own));
+    return branch === undefined ? null : (branch.key ?? keyIn(branch.own));
   }
 
   locks(transaction: TransactionId): readonly Lock[] {
-    const update = this.updates.get(transaction);
-    return update === undefined ? this.lockTable.of(transaction) : unpackRedo(update.redo).locks;
+    return this.lockTable.of(transaction);
   }
 
   get all(): readonly {
@@ -159,10 +130,6 @@ export class OpenBranches implements Others {
       phase,
       rows: changes.rows.length,
     }));
-    const updates = Array.from(this.updates.all(), ({ transaction, isPrepared }) => {
-      const phase = isPrepared ? ("prepared" as const) : ("voting" as const);
-      return { transaction, phase, rows: 1 };
-    });
-    return [...branches, ...updates].toSorted((a, b) => (a.transaction < b.transaction ? -1 : 1));
+    return branches.toSorted((a, b) => (a.transaction < b.transaction ? -1 : 1));
   }
 }

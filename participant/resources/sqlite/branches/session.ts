@@ -24,8 +24,6 @@ export class WorkSession {
   planner: Planner | null = null;
   /** Why this turn can have no transaction of the work connection; null: it was not refused one. */
   unworkable: Error | null = null;
-  /** The snapshot has none of the idempotency keys of the calls that are being executed. */
-  areKeysNew = false;
 
   constructor(options: SqliteResourceOptions, file: FileWatch, turns: WriteTurns, guards: Guards | null) {
     this.guards = guards;
@@ -88,8 +86,6 @@ export class WorkSession {
 
   endSnapshot(): void {
     this.snapshot.end();
-    this.planner?.forgetAhead();
-    this.areKeysNew = false;
   }
 
   /** Rows in the snapshot. */

@@ -8,11 +8,9 @@ import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { SqliteBranch } from "../rows/branch.ts";
 import { countingSql, hasHeld, installGuards, withFile } from "./guard-triggers.ts";
-import { HeldKeys, valuesHeld } from "../rows/held.ts";
+import { HeldKeys } from "../rows/held.ts";
 import { hasFileTurn, subjectOf, type Lock, type LockTable } from "../rows/locks.ts";
-import { unpackRedo } from "../rows/redo.ts";
 import { outsideCounter } from "../queries/snapshot.ts";
-import type { UpdateBranch } from "../rows/updates.ts";
 import { readSchema, type Schema, schemaVersion } from "../statements/schema.ts";
 
 export interface GuardOptions {
@@ -115,14 +113,7 @@ export class Guards {
     return this.options.installParts !== undefined && hasFileTurn(locks);
   }
 
-  holdUpdate(branch: UpdateBranch, schema: Schema): void {
-    this.release(branch);
-    const { table, key, redo } = branch;
-    const isRowAll = valuesHeld(table).length === 0;
-    branch.held = isRowAll ? this.held.takeRow(table, key) : this.held.take(unpackRedo(redo), schema, false);
-  }
-
-  release(branch: Pick<SqliteBranch, "held"> | undefined): void {
+  release(branch: SqliteBranch | undefined): void {
     if (branch === undefined || branch.held === null) return;
     this.held.release(branch.held);
     branch.held = null;

@@ -5,13 +5,7 @@
  */
 
 import { isError } from "../../../../runtime/errors/index.ts";
-import {
-  isList,
-  limits,
-  type OperationResult,
-  type SqlOperation,
-  type SqlValue,
-} from "../../../../runtime/values/index.ts";
+import { limits, type OperationResult, type SqlOperation, type SqlValue } from "../../../../runtime/values/index.ts";
 import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
 import type { BranchSoFar, Done, Failed } from "./attempt.ts";
 import { asStored, beyond, checkImage, imageIn, keyIn, lasting, withSets } from "./planned-values.ts";
@@ -22,22 +16,22 @@ import { Refusal } from "../../../sql/refusal.ts";
 import { ChangeIndex } from "../rows/change-index.ts";
 import { checkForeignKeys } from "../rows/foreign-keys.ts";
 import { type ChangedRow, effectOf, locksOfPoint } from "../rows/footprint.ts";
-import { isSame, keysOf, rowidKey } from "../rows/keys.ts";
+import { isSame, keysOf } from "../rows/keys.ts";
 import { forUpdate, type Lock, rowLock, valueLock } from "../rows/locks.ts";
 import { changesAny, equalIn, parentsOf, searchesOfInsert } from "../rows/key-searches.ts";
 import { locksOfSearch } from "../rows/search-locks.ts";
 import { BranchSize, bytesOfChange } from "../rows/size.ts";
 import { finds } from "../rows/slices.ts";
-import { changedAt, type RowChange } from "../rows/redo.ts";
+import type { RowChange } from "../rows/redo.ts";
 import { bind, type Bound } from "../statements/parameters.ts";
 import { isKey, type Plan, planOf, type Source } from "../statements/plan.ts";
-import { type Operand, valueOf } from "../statements/comparisons.ts";
+import { valueOf } from "../statements/comparisons.ts";
 import { conditionOn, type Search } from "../statements/conditions.ts";
 import { type Point, pointOf } from "../statements/point.ts";
 import { parseSavepoint } from "../statements/savepoint.ts";
 import { nativeResultOf, revealsRowids } from "./run.ts";
 import { type Analysis, bindings } from "../statements/analysis.ts";
-import { type FullRow, type Image, type RowKey, rowKeyText, type Rows, type RowUpdate } from "../rows/rows.ts";
+import { type FullRow, type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
 import { type ForeignKey, isRowKeyIndex, type Schema, type Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { quoteName } from "../../../sql/tokens.ts";
@@ -51,20 +45,11 @@ interface Ready {
   readonly prepared: Prepared;
   readonly columns: readonly string[];
   readonly analysis: Analysis;
-  /** How it updates one row by its rowid, and no key of it; null: it does more, or something else. */
-  readonly update: UpdateByRowid | null;
 }
 
 interface PlannedStep {
   readonly operation: SqlOperation;
   readonly known: Ready;
-}
-
-interface UpdateByRowid {
-  readonly plan: Extract<Plan, { kind: "update" }>;
-  readonly rowid: Operand;
-  /** Whether the SELECT gives the row and nothing else, so that it may be read with others (`readAhead`). */
-  readonly isPlain: boolean;
 }
 
 const TEXTS_KEPT = 512;
@@ -76,7 +61,6 @@ export class Planner {
   readonly schema: Schema;
   /** By text; null: the statement has to be tried out. */
   private readonly known = new Map<string, Ready | null>();
-  private ahead = new Map<Table, ReadonlyMap<unknown, FullRow>>();
 
   /** @param rows of the journal's connection: committed data, inside a read transaction that `work`'s schema holds in */
   constructor(work: WorkConnection, rows: Rows) {
@@ -125,57 +109,6 @@ export class Planner {
         }
   }
 
-  /**
-   * Reads the rows that these branches will update, many with one statement, which costs half as much. They hold until
-   * `forgetAhead`, as long as the snapshot.
-   */
-  readAhead(works: readonly (ResolvedWork | null)[]): void {
-    const wanted = new Map<Table, bigint[]>();
-    for (const work of works) {
-      const operation = work?.operations[0];
-      if (operation?.kind !== "sql") continue;
-      const { statement, parameters } = operation;
-      const update = this.known.get(statement)?.update;
-      if (update?.isPlain !== true || !("parameter" in update.rowid) || !isList(parameters)) continue;
-      const rowid = parameters[update.rowid.parameter];
-      if (typeof rowid !== "bigint") continue;
-      const { table } = update.plan;
-      const rowids = wanted.get(table);
-      if (rowids === undefined) wanted.set(table, [rowid]);
-      else rowids.push(rowid);
-    }
-    for (const [table, rowids] of wanted)
-      if (rowids.length > 1) this.ahead.set(table, this.rows.readMany(table, rowids));
-  }
-
-  forgetAhead(): void {
-    // A map that is cleared keeps its rows from the garbage collector (runtime/packing/sequence-map.ts).
-    this.ahead = new Map();
-  }
-
-  /** For a branch that is one update of one row by its rowid (rows/updates.ts). @returns null: it is more than that */
-  updateRow(operation: SqlOperation): { readonly before: Image; readonly update: RowUpdate } | null {
-    try {
-      const ready = this.find(operation);
-      if (ready === null || ready.update === null || (operation.expectRows ?? 1) !== 1) return null;
-      const { plan, rowid: operand, isPlain } = ready.update;
-      const { table, sources, sets } = plan;
-      const bound = bind(operation, ready.statement.tokens);
-      const rowid = valueOf(operand, bound);
-      if (typeof rowid !== "bigint") return null;
-      const ahead = isPlain ? this.ahead.get(table)?.get(rowidKey(rowid)) : undefined;
-      const row = ahead ?? ready.prepared.get(...sourced(sources, bound, NONE));
-      if (row === undefined) return null;
-      const before = imageIn(table, row);
-      const after = withSets(table, before, sets, row, bound);
-      const columns = changedAt(before, after);
-      return columns.length === 0 ? null : { before, update: { table, key: [rowid], after, columns } };
-    } catch (error) {
-      if (!isOfStatement(error)) throw error;
-      return null;
-    }
-  }
-
   /** @throws Refusal, or SQLite's error */
   find(operation: SqlOperation): Ready | null {
     const known = this.known.get(operation.statement);
@@ -195,20 +128,8 @@ export class Planner {
     if (plan === null) return null;
     const prepared = this.rows.prepare(plan.kind === "select" ? text : plan.sql);
     const columns = analysis.columns.map(({ name }) => name);
-    return { statement, plan, prepared, columns, analysis, update: updateByRowid(plan) };
+    return { statement, plan, prepared, columns, analysis };
   }
-}
-
-function updateByRowid(plan: Plan): UpdateByRowid | null {
-  if (plan.kind !== "update" || plan.returning !== null || plan.table.indexing !== null) return null;
-  const { unique, foreignKeys } = plan.table;
-  const isSet = (column: number): boolean => plan.sets.some((set) => set.column === column);
-  if (unique.some(({ isPartialOrExpression, columns }) => isPartialOrExpression || columns.some(isSet))) return null;
-  if (foreignKeys.some(({ columns }) => columns.some(isSet))) return null;
-  const byRowid = plan.pattern.candidates.find(({ index }) => index === null);
-  const rowid = byRowid?.parts[0]?.operand;
-  if (rowid === undefined) return null;
-  return { plan, rowid, isPlain: plan.isOneComparison && plan.sets.every(({ operand }) => operand !== null) };
 }
 
 function isOfStatement(error: unknown): boolean {
@@ -242,7 +163,9 @@ class PlannedAttempt {
     if (this.earlier !== null) this.size.add(this.earlier.bytes);
     let isForUpdate = false;
     let { lastChanges } = this.before;
+    const written = new Set<string>();
     for (const { operation, known } of steps) {
+      if (known.plan.kind !== "select") written.add(known.plan.table.id);
       if (operation.forUpdate === true) isForUpdate = true;
       if (revealsRowids(operation, known.analysis)) this.before.pinRowids();
       const first = this.looked.length;
@@ -257,7 +180,7 @@ class PlannedAttempt {
           detail,
           code: "",
           looked: this.looked,
-          written: this.written(known),
+          written,
           reached: new Set(),
         };
       this.results.push(
@@ -287,11 +210,6 @@ class PlannedAttempt {
       brokenKey: null,
       isForUpdate,
     };
-  }
-
-  private written({ plan }: Ready): Set<string> {
-    const tables = this.changes.map(({ table }) => table.id);
-    return new Set(plan.kind === "select" ? tables : [...tables, plan.table.id]);
   }
 
   private operate(known: Ready, bound: Bound): OperationResult {

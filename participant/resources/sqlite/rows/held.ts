@@ -7,7 +7,7 @@ import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { isSame, textOf } from "./keys.ts";
 import type { Changes, RowChange } from "./redo.ts";
-import type { Image, RowKey } from "./rows.ts";
+import type { Image } from "./rows.ts";
 import {
   columnAt,
   type ForeignKey,
@@ -143,7 +143,7 @@ interface Segment {
   readonly space: string;
   readonly turn: number;
   /** Members of a JSON array; null: released. */
-  readonly keys: (string | number | null)[];
+  readonly keys: (string | null)[];
   /** How many are not released. */
   count: number;
 }
@@ -184,13 +184,6 @@ export class HeldKeys {
     return held;
   }
 
-  /** For a change of a row that leaves all other values of it that are held. */
-  takeRow(table: Table, key: RowKey): HeldKey {
-    // A rowid stays a number: the text is made once for the whole turn, in `write`.
-    const rowid = key.length === 1 && typeof key[0] === "bigint" ? Number(key[0]) : Number.NaN;
-    return this.add(holdsIn(table).rows, Number.isSafeInteger(rowid) ? rowid : heldKeyText(key), null);
-  }
-
   /** For a part, whose tables may have no guards of rows: its tables, their parents and their children. */
   takeTables({ signatures, marks }: Changes, { tables }: Schema): HeldKey | null {
     const ids = new Set(Array.from(marks.keys(), (name) => name.toLowerCase()));
@@ -209,7 +202,7 @@ export class HeldKeys {
     return this.add("reads", EVERYTHING, null);
   }
 
-  private add(space: string, key: string | number, next: HeldKey | null): HeldKey {
+  private add(space: string, key: string, next: HeldKey | null): HeldKey {
     const segment = this.current.get(space) ?? this.begin(space);
     segment.keys.push(key);
     segment.count += 1;

@@ -22,16 +22,10 @@ export function tableOf(schema: Schema, change: RowChange): Table {
  * statement did not.
  *
  * @param branches their locks keep them apart, so that it does not matter whose rows are written first
- * @param updates what else is written
  * @returns how many rows must have been changed, for `counted`
  */
-export function writeImages(
-  rows: Rows,
-  schema: Schema,
-  branches: readonly Changes[],
-  updates: readonly RowUpdate[] = [],
-): number {
-  const inPlace = [...updates];
+export function writeImages(rows: Rows, schema: Schema, branches: readonly Changes[]): number {
+  const inPlace: RowUpdate[] = [];
   let written = 0;
   for (const changes of branches) {
     const moved: RowChange[] = [];

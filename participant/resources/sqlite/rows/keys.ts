@@ -14,12 +14,6 @@ export function valueKeyText(value: SqlValue, collation: Collation): string {
   return `b${Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("hex")}`;
 }
 
-/** A rowid as a key of a map: as a number where that is exact, since a bigint takes several times longer to find. */
-export function rowidKey(rowid: bigint): number | bigint {
-  const number = Number(rowid);
-  return Number.isSafeInteger(number) ? number : rowid;
-}
-
 /** Most keys are small, and a number becomes text in a third of the time. */
 export function textOf(value: bigint): string {
   const number = Number(value);

@@ -178,22 +178,12 @@ const FEW = 8;
 export const MOST_SLICES = 4_096;
 
 export class LockTable {
-  /** Who else holds locks in the way of this one (updates.ts). */
-  private readonly elsewhere: (lock: Lock) => readonly TransactionId[];
   private readonly holds = new Map<string, Hold>();
   private readonly held = new SequenceMap<TransactionId, Held>();
   private released = false;
 
-  constructor(elsewhere: LockTable["elsewhere"] = () => NONE) {
-    this.elsewhere = elsewhere;
-  }
-
   noteReleased(): void {
     this.released = true;
-  }
-
-  get isEmpty(): boolean {
-    return this.held.size === 0;
   }
 
   /** Whether locks were released since this was last asked. */
@@ -223,11 +213,7 @@ export class LockTable {
   private against(owner: TransactionId, lock: Lock): readonly TransactionId[] {
     const holders = this.againstHeld(owner, lock);
     const isWhole = lock.slices === undefined || holders.length === 0;
-    const here = isWhole
-      ? holders
-      : holders.filter((holder) => mayOverlap(lock.slices, this.opposing(holder, lock)?.slices));
-    const elsewhere = this.elsewhere(lock);
-    return elsewhere.length === 0 ? here : [...here, ...elsewhere];
+    return isWhole ? holders : holders.filter((holder) => mayOverlap(lock.slices, this.opposing(holder, lock)?.slices));
   }
 
   /** The holder's lock on the same table that excludes this one where they overlap. */

@@ -3,10 +3,10 @@
 import { NemconError, newerFormatText } from "../../../../runtime/errors/index.ts";
 import { Reader, UnreadableBytes, Writer } from "../../../../runtime/packing/index.ts";
 import { lockOfKey, readTableChanges, type TableChange, writeTableChanges } from "../../../tables/index.ts";
-import { readValue, type SqlValue, type TransactionKey, writeValue } from "../../../../runtime/values/index.ts";
+import { readValue, type SqlValue, writeValue } from "../../../../runtime/values/index.ts";
 import { isSame, valueKeyText } from "./keys.ts";
 import { type Lock, type Mode, modes, ownTableLock, rowLock, tableLock } from "./locks.ts";
-import type { Image, RowKey, RowUpdate } from "./rows.ts";
+import type { Image, RowKey } from "./rows.ts";
 
 export interface RowChange {
   /** The table's id. */
@@ -47,12 +47,6 @@ export interface Redo extends Changes, VoteTurn {
   readonly rank: number;
 }
 
-/** The idempotency key that a branch uses up, and the row that the branch leaves for the key. */
-export interface KeyMark {
-  readonly change: TableChange;
-  readonly key: TransactionKey;
-}
-
 export const noChanges: Changes = { signatures: new Map(), rows: [], marks: new Map() };
 
 /** A redo has a newer version only if it needs that, so that an earlier release can finish all other branches. */
@@ -62,8 +56,9 @@ const FLAGGED_VERSION = 8;
 const VERSION = 9;
 
 /**
- * The flags of a redo. ofUpdate: no locks are listed; it has those of its only row, and of its idempotency key. widened: a
- * table lock is listed without its slices, so that it may clash with another prepared branch's.
+ * The flags of a redo. ofUpdate, which only releases up to 0.23 write: no locks are listed; it has those of its only row, and
+ * of its idempotency key. widened: a table lock is listed without its slices, so that it may clash with another prepared
+ * branch's.
  */
 const flags = { votedAtOnce: 1, ofUpdate: 2, ignoresForeignKeys: 4, widened: 8, mayRenumber: 16 } as const;
 
@@ -92,10 +87,7 @@ function writeImages(out: Writer, { before, after, isReplaced }: RowChange): voi
     writeValues(out, after);
     return;
   }
-  writeUpdate(before, after, changedAt(before, after));
-}
-
-function writeUpdate(before: Image, after: Image, columns: readonly number[]): void {
+  const columns = changedAt(before, after);
   out.byte(shape.update);
   writeValues(out, before);
   out.varint(columns.length);
@@ -198,28 +190,6 @@ function writeMark(mark: bigint, table: string): void {
   out.text(table).int64(mark);
 }
 
-/** @param table the id of a table whose rows have a rowid */
-export function locksOfUpdate(table: string, [rowid = null]: RowKey, slices?: Lock["slices"]): readonly Lock[] {
-  return [rowLock(table, valueKeyText(rowid, "BINARY"), "own"), tableLock(table, "change", slices)];
-}
-
-/** The redo of a branch that updates one row by its rowid. */
-export function packUpdate(
-  { table, key, after, columns }: RowUpdate,
-  before: Image,
-  vote: VoteTurn,
-  used: KeyMark | null,
-): Buffer {
-  writeHead(vote, flags.ofUpdate);
-  out.varint(1).text(table.id).usualText(table.signature);
-  out.varint(1).varint(0);
-  writeValues(out, key);
-  writeUpdate(before, after, columns);
-  out.varint(0).varint(0);
-  writeTableChanges(out, used === null ? [] : [used.change]);
-  return out.take();
-}
-
 /** @throws UnreadableBytes; NemconError JOURNAL_FORMAT */
 export function unpackRedo(bytes: Uint8Array): Redo {
   const from = new Reader(bytes);
@@ -244,7 +214,7 @@ export function unpackRedo(bytes: Uint8Array): Redo {
   const rank = from.done ? 0 : from.varint();
   const [row] = rows;
   const isUpdate = (flagged & flags.ofUpdate) !== 0 && row !== undefined;
-  const locks = isUpdate ? [...locksOfUpdate(row.table, row.key), ...own.flatMap(locksOfKey)] : listed;
+  const locks = isUpdate ? [...locksOfUpdate(row), ...own.flatMap(locksOfKey)] : listed;
   const votedAtOnce = (flagged & flags.votedAtOnce) !== 0;
   return {
     began,
@@ -258,6 +228,10 @@ export function unpackRedo(bytes: Uint8Array): Redo {
     ...((flagged & flags.ignoresForeignKeys) === 0 ? {} : { ignoresForeignKeys: true }),
     ...((flagged & flags.mayRenumber) === 0 ? {} : { mayRenumber: true }),
   };
+}
+
+function locksOfUpdate({ table, key: [rowid = null] }: RowChange): Lock[] {
+  return [rowLock(table, valueKeyText(rowid, "BINARY"), "own"), tableLock(table, "change")];
 }
 
 function locksOfKey(change: TableChange): Lock[] {

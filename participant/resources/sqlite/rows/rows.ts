@@ -2,7 +2,7 @@
 
 import type Database from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { valueKeyText, keysOf, rowidKey } from "./keys.ts";
+import { valueKeyText, keysOf } from "./keys.ts";
 import { containsTokens, type Schema, type Table } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
@@ -19,8 +19,6 @@ type Statement = Database.Statement<unknown[], SqlValue[]>;
 /** Of one table, for as long as the schema version lasts. */
 interface TableStatements {
   readonly read: Statement;
-  /** By how many rows they read. */
-  readonly reads: Map<number, Statement>;
   /** Prepared when first needed: a trigger or a CHECK of one of them may call a function that only the application has. */
   readonly delete: () => Statement;
   readonly insert: () => Statement;
@@ -46,13 +44,13 @@ export const HIDING_MARK = "nemcon_triggers_hidden";
 const MARK = "coalesce(CAST(seq AS INTEGER), 0)";
 
 const STATEMENTS_KEPT = 512;
-/** So many rows are read or written by one statement: that costs half as much as one by one. */
+/** So many rows are written by one statement: that costs half as much as one by one. */
 const BATCHES = [8, 32, 64, 128] as const;
 /** Parameters are passed as arguments, which the driver reads faster than a list. */
 const MOST_PARAMETERS = 32_766;
 
 /** @param values of each row @returns 1: one by one */
-export function batchSize(table: Table, values: number, rows: number): number {
+function batchSize(table: Table, values: number, rows: number): number {
   if (table.rowid === null || rows === 1) return 1;
   const size = BATCHES.find((each) => each >= rows) ?? 128;
   return size * values > MOST_PARAMETERS ? 1 : size;
@@ -151,36 +149,6 @@ export class Rows {
     return row;
   }
 
-  /** The rows that are there, by `rowidKey`: all columns, then the rowid where it is none of them. */
-  readMany(table: Table, rowids: readonly bigint[]): Map<unknown, FullRow> {
-    const found = new Map<unknown, FullRow>();
-    for (let from = 0; from < rowids.length;) {
-      const size = batchSize(table, 1, rowids.length - from);
-      const wanted: SqlValue[] = rowids.slice(from, from + size);
-      while (wanted.length < size) wanted.push(null);
-      for (const row of this.readOf(table, size).all(...wanted)) {
-        const rowid = row[table.rowidColumn ?? table.columns.length];
-        if (typeof rowid === "bigint") found.set(rowidKey(rowid), row);
-      }
-      from += size;
-    }
-    return found;
-  }
-
-  private readOf(table: Table, size: number): Statement {
-    const { reads } = this.of(table);
-    const known = reads.get(size);
-    if (known !== undefined) return known;
-    const columns = table.columns.map((column) => column.name);
-    const all = isNamedApart(table) ? [...columns, table.rowid ?? ""] : columns;
-    // A join, since for `IN` SQLite would first build an index of the rowids.
-    const read = this.prepare(
-      `SELECT ${all.map((name) => `t.${quoteName(name)}`).join()} FROM (VALUES ${Array.from({ length: size }, () => "(?)").join()}) AS v CROSS JOIN main.${quoteName(table.name)} AS t ON t.${quoteName(table.rowid ?? "")} = v.column1`,
-    );
-    reads.set(size, read);
-    return read;
-  }
-
   /** A replacement character is either the user's own or the driver's, for bytes that are not UTF-8. */
   private checkText(table: Table, at: number, key: RowKey, value: string): void {
     const column = quoteName(table.columns[at]?.name ?? "");
@@ -251,7 +219,6 @@ export class Rows {
         `INSERT ${aborting(table)} INTO ${from} (${all.map(quoteName).join(", ")}) VALUES (${all.map(() => "?").join(", ")})`,
       ),
       updates: new Map(),
-      reads: new Map(),
     };
     this.tables.set(table, made);
     return made;

@@ -45,8 +45,6 @@ export type Plan =
       readonly kind: "update";
       readonly pattern: Pattern;
       readonly sets: readonly NewValue[];
-      /** WHERE has one comparison and nothing else, so that the row's key alone says what the SELECT finds. */
-      readonly isOneComparison: boolean;
     })
   | (Planned & { readonly kind: "delete"; readonly pattern: Pattern })
   | (Planned & {
@@ -167,7 +165,6 @@ function updateOf({ statement, table, end, at, returning, depths }: Clauses, pat
     sql: `SELECT ${selected.join(", ")} FROM main.${quoteName(table.name)}${alias === null ? "" : ` AS ${quoteName(alias)}`} WHERE ${predicate}`,
     sources: out.sources,
     sets,
-    isOneComparison: end - where === 4,
     returning,
   };
 }

@@ -17,7 +17,7 @@ const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? byTier({ quick: 5, ci: 6,
 const first = Number(process.env["NEMCON_WAYS_SEED"] ?? firstSeed);
 
 /**
- * All that an answer says, with every bit of its values. The redo of a simple update has a shorter form. Locks are a set,
+ * All that an answer says, with every bit of its values. Locks are a set,
  * which the ways may take in another order.
  */
 function bytesOf(answer: unknown): string {

@@ -1,7 +1,7 @@
 /** What the resource answers to a call, and what is left of the branch afterwards. */
 
 import SqliteDatabase from "better-sqlite3";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { unpackRedo } from "../../../../../participant/resources/sqlite/rows/redo.ts";
 import { openSqliteResource } from "../../../../../participant/resources/sqlite/index.ts";
 import type { ResourceHost } from "../../../../../runtime/engine/index.ts";
@@ -323,23 +323,6 @@ describe("the way of a call", () => {
     expect(bench.resource.ways).toMatchObject({ planned: 4, alone: 1 });
   });
 
-  test("for one update has the short redo, unless the call is more than that", () => {
-    const bench = openShop();
-    const bytesOf = (operations: BranchOperation[], options = {}): number => {
-      const { length } = redoOf(prepare(bench, 1, operations, options));
-      bench.abort(id(1));
-      return length;
-    };
-    const [short, long] = [bytesOf(add(1)), bytesOf([...add(1), ...read(1)])];
-    const keyBytes = bytesOf([...add(1), ...read(1)], { heading: keyed("a") }) - long;
-    expect(short).toBeLessThan(long);
-    expect(bytesOf(add(1), { heading: keyed("a") })).toBeLessThan(short + keyBytes);
-    work(bench, 2, sql("SELECT id FROM stock WHERE n = 7"));
-    expect(bytesOf(add(1))).toBe(short);
-    expect(bytesOf(add(1), { heading: keyed("a") })).toBeLessThan(short + keyBytes);
-    expect(bytesOf(add(1), { heading: { kind: "value", value: "1" } })).toBe(long);
-  });
-
   test("for one update respects the branch's earlier calls, and the locks and keys of others", () => {
     const bench = openShop();
     work(bench, 1, read(2), { heading: keyed("a", "") });
@@ -354,21 +337,10 @@ describe("the way of a call", () => {
     expect(stock(bench)).toBe("2,0,1");
   });
 
-  test("for one update looks the keys of its turn up together, and none if there are none", () => {
-    const bench = openShop();
-    const { tables } = bench.resource;
-    const [together, alone] = [vi.spyOn(tables.keys, "hasAny"), vi.spyOn(tables, "get")];
-    prepare(bench, 1, add(1));
-    bench.vote([2, 3].map((number) => callOf("prepare", number, add(number), { heading: keyed(`key ${number}`) })));
-    expect([together.mock.calls.length, alone.mock.calls.length]).toEqual([1, 0]);
-  });
-
   test("for one update finds a used key beside new ones in its turn", () => {
     const bench = openShop();
     prepare(bench, 1, add(1), { heading: keyed("a") });
     bench.commit(id(1));
-    // Only the long way puts the age into the redo.
-    bench.nowMs = 500;
     const calls = [
       callOf("prepare", 2, add(1)),
       callOf("prepare", 3, add(2), { heading: keyed("b") }),
@@ -376,7 +348,6 @@ describe("the way of a call", () => {
     ];
     const votes = bench.vote(calls);
     expect(votes.map(voteOf)).toEqual(["yes", "yes", "KEY_USED"]);
-    expect(unpackRedo(redoOf(votes[1]!)).own).toMatchObject([{ values: { age: 0 } }]);
   });
 });
 

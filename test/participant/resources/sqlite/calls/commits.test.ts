@@ -2,7 +2,6 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { FileWatch } from "../../../../../participant/resources/sqlite/branches/file-watch.ts";
-import { OpenBranches } from "../../../../../participant/resources/sqlite/branches/open.ts";
 import { Guards } from "../../../../../participant/resources/sqlite/outside/guards.ts";
 import { SqliteTables } from "../../../../../participant/tables/sqlite/tables.ts";
 import { type Bench, describeAnswer, id, redoOf, sql, voteOf } from "../bench.ts";
@@ -43,7 +42,7 @@ test("a single update whose row is changed just before its vote says no", () => 
   expect(openIn(bench)).toEqual(["2 prepared 1"]);
 });
 
-test("a single update that has become an ordinary branch still locks only its row", () => {
+test("after an outside write, a single update still locks only its row", () => {
   const bench = openShop();
   prepare(bench, 1, add(1));
   expect(bench.resource.locks(id(1))).toHaveLength(2);
@@ -199,16 +198,12 @@ test("a branch commits although a migration has dropped a table that it has read
 
 test("without outside writes, a vote and a commit try nothing out, and leave nemcon's own tables alone", () => {
   const bench = openShop();
-  const spies = [
-    vi.spyOn(OpenBranches.prototype, "settleUpdates"),
-    vi.spyOn(FileWatch.prototype, "renumber"),
-    vi.spyOn(SqliteTables.prototype, "apply"),
-  ];
+  const spies = [vi.spyOn(FileWatch.prototype, "renumber"), vi.spyOn(SqliteTables.prototype, "apply")];
   onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
   const scripts = vi.spyOn(bench.journal, "exec");
   bench.vote([callOf("prepare", 1, add(1)), callOf("prepare", 2, add(1, "checked"))]);
   bench.commit(id(1), id(2));
-  expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 0]);
+  expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0]);
   expect(scripts.mock.calls.flat().filter((script) => script.includes("SAVEPOINT"))).toEqual([]);
   expect(bench.rows("SELECT stock.n, checked.n FROM stock JOIN checked USING (id) WHERE id = 1").join()).toBe("1,1");
 });

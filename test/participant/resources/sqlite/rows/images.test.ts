@@ -42,13 +42,6 @@ describe("updates that change no key", () => {
     expect(write(memory, ...changes.map((each) => [each]))).toBe(verbs);
     expect(memory.look("SELECT a, b, c FROM t")).toBe(found);
   });
-
-  test("are written with the single updates of their turn", () => {
-    const { rows, schema, changesOf, look } = openMemory(TABLES);
-    const single = { table: schema.tables.get("u")!, key: [1n], after: [1n, 7n], columns: [1] };
-    expect(writeImages(rows, schema, [changesOf([set(1, 1, 0, 0)])], [single])).toBe(2);
-    expect(look("SELECT t.a, u.a FROM t JOIN u USING (id)")).toBe("1,7");
-  });
 });
 
 test.each([

@@ -1,4 +1,4 @@
-/** Branches with an idempotency key that update one row: the short way (rows/updates.ts) gives what the long one gives. */
+/** Branches with an idempotency key that update one row: a planned one does what one that is tried out does. */
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ResourceAnswer } from "../../../../../runtime/engine/index.ts";
@@ -97,7 +97,7 @@ describe.each(["cheapest", "alone"] as const)("%s", (ways) => {
   });
 });
 
-test("an update of one row by its rowid takes the short way with a key, too", () => {
+test("an update of one row by its rowid is planned with a key, too", () => {
   const bench = new Bench(SCHEMA);
   bench.prepareAll([{ transaction: id(1), operations: add(1), key: key("a") }]);
   expect(bench.resource.ways).toEqual({ planned: 1, grouped: 0, alone: 0 });
