@@ -270,7 +270,7 @@ export class Coordinator {
       applied: this.applied,
       convoys: { after: options.convoyAfter ?? 0, resources, scheduler, notices: this.notices },
     };
-    const running = { node, times, clock, spans: options.spans ?? null, ...parts };
+    const running = { node, times, clock, scheduler, spans: options.spans ?? null, ...parts };
     this.runner = new TransactionRunner(running);
     this.interactive = new InteractiveTransactions(running, this.runner);
     this.submits = new Submits(running, this.runner, this.interactive);

@@ -4,21 +4,28 @@
  */
 
 import type { Cause } from "../../protocols/index.ts";
+import type { Scheduler } from "../../runtime/engine/index.ts";
 import type { Session } from "./sessions.ts";
 
 const MOST_RERUNS = 3;
-const MOST_REMEMBERED = 4_096;
+/** How long an accident counts for the next attempt. Slower attempts do little harm, and end at their timeout. */
+const KEPT_MS = 20_000;
 
 export class Accidents {
-  /** By the start time that all attempts of a transaction share, the oldest first. */
-  private readonly counts = new Map<number, number>();
+  /** By the start time that all attempts of a transaction share. */
+  private readonly counts = new Map<number, { readonly count: number; readonly expiry: { cancel(): void } }>();
+  private readonly scheduler: Pick<Scheduler, "after">;
+
+  constructor(scheduler: Accidents["scheduler"]) {
+    this.scheduler = scheduler;
+  }
 
   /** @returns the cause with which this attempt aborts */
   causeFor({ began }: Session, cause: Cause): Cause {
-    const count = 1 + (this.counts.get(began) ?? 0);
-    this.counts.set(began, count);
-    const [oldest = began] = this.counts.keys();
-    if (this.counts.size > MOST_REMEMBERED) this.counts.delete(oldest);
+    const earlier = this.counts.get(began);
+    earlier?.expiry.cancel();
+    const count = 1 + (earlier?.count ?? 0);
+    this.counts.set(began, { count, expiry: this.scheduler.after(KEPT_MS, () => void this.counts.delete(began)) });
     return { ...cause, reason: count <= MOST_RERUNS ? "CONFLICT" : "NOT_JOINED" };
   }
 }

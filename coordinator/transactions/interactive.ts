@@ -1,7 +1,7 @@
 /** Interactive transactions, from their first work to the commit. */
 
 import { protocols, type NodeId, type ProtocolName, type TransactionId } from "../../protocols/index.ts";
-import type { Engine } from "../../runtime/engine/index.ts";
+import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { DownNodes } from "../cluster/down-nodes.ts";
@@ -22,6 +22,7 @@ const READING = "2pc";
 
 export interface InteractiveOptions {
   readonly times: { readonly idleMs: number };
+  readonly scheduler: Pick<Scheduler, "after">;
   readonly engine: Pick<Engine, "operate" | "services" | "startClock">;
   readonly sessions: Pick<
     Sessions,
@@ -75,6 +76,7 @@ export class InteractiveTransactions {
     this.admission = options.admission;
     this.tickets = new Tickets({
       sessions: options.sessions,
+      scheduler: options.scheduler,
       serviceOf: (node) => options.engine.services.serviceOf(node),
       execute: ({ id }, node, work, timeoutMs, caller) => this.execute(id, node, work, timeoutMs, false, caller),
       abandon: (session, cause) => runner.abandon(session, cause),

@@ -4,6 +4,7 @@
  */
 
 import type { Cause, NodeId } from "../../protocols/index.ts";
+import type { Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import {
   accidentIn,
@@ -48,6 +49,7 @@ export interface GivenTicket {
 
 export interface TicketsOptions {
   readonly sessions: Pick<Sessions, "get" | "keepAlive" | "touch">;
+  readonly scheduler: Pick<Scheduler, "after">;
   readonly serviceOf: (node: NodeId) => string;
   readonly execute: (
     session: Session,
@@ -65,7 +67,7 @@ const FAILURE_LENGTH = 600;
 export class Tickets {
   readonly sharing = new SessionSharing();
   private readonly options: TicketsOptions;
-  private readonly accidents = new Accidents();
+  private readonly accidents: Accidents;
   /** By hash, so that the time of a lookup says nothing about a ticket. */
   private readonly bySession = new WeakMap<Session, Map<string, GivenTicket>>();
   /** No commit may begin while the participant is asked about a failure. */
@@ -76,6 +78,7 @@ export class Tickets {
 
   constructor(options: TicketsOptions) {
     this.options = options;
+    this.accidents = new Accidents(options.scheduler);
   }
 
   hasGiven(session: Session): boolean {

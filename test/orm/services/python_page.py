@@ -62,7 +62,7 @@ def test_flask():
     stack.keeps_meaning("/reserve", ["a"])
 
 def test_django_is_tested_with_the_settings_of_the_page():
-    MIDDLEWARE = []
+    MIDDLEWARE = ["stacks.RenderRejections"]
     # PAGE: MIDDLEWARE.insert
     assert MIDDLEWARE == settings.MIDDLEWARE
 
