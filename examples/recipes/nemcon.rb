@@ -941,6 +941,14 @@ module Nemcon
     end
   end
 
+  # Keeps the participant's tables out of schema.rb. With `ignore_tables`, a structure.sql would lose them too, and
+  # keep the triggers that write to them.
+  module SchemaDump
+    private
+
+    def ignored?(table) = table.start_with?("nemcon_") || super
+  end
+
   # Puma restarts by `exec`, which runs no `at_exit`.
   module Restarts
     def exec(...)
@@ -1008,6 +1016,7 @@ module Nemcon
 
     ActiveSupport.on_load(:active_record) do
       prepend Record
+      ActiveRecord::SchemaDumper.prepend(SchemaDump)
       ActiveRecord::ConnectionAdapters::AbstractAdapter.prepend(Connection)
       if ActiveRecord.respond_to?(:after_all_transactions_commit)
         ActiveRecord.singleton_class.prepend(BlockAfterCommit.new(:after_all_transactions_commit))

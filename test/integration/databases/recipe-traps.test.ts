@@ -273,6 +273,12 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     expect(ended, log()).toMatchObject({ outcome: "committed" });
   });
 
+  test.runIf(framework === "rails" && kind === "sqlite")("schema.rb has none of nemcon's tables", async () => {
+    await joined([WRITE]);
+    const dump = await (await fetch(...request(["DUMP"]))).text();
+    expect([dump.includes("seen"), dump.includes("nemcon")], dump).toEqual([true, false]);
+  });
+
   test.runIf(framework === "rails")("the answer of Warden's failure app counts as a rendered exception", async () => {
     expect(await joined(["DENY"])).toMatchObject({ status: 302, rollback: "after-call" });
   });

@@ -29,6 +29,7 @@
  * | STRAY, OPEN, RECONNECT, RETURN    | one rollback or one begin too many; reopens or gives up a connection |
  * | THREAD, POOL, UNKNOWN step        | Rails: in a new thread, a pool's, or one from before the request     |
  * | LATE step                         | Rails: in a new thread, after the response                           |
+ * | DUMP                              | Rails: returns the text of schema.rb                                 |
  * | EXEC                              | Rails: replaces the process, as a restart of Puma does               |
  * | FIBER step                        | Rails: in a new fiber                                                |
  * | READ URL                          | Rails: begins to read a response in a block, and leaves that early   |

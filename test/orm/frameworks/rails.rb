@@ -196,6 +196,7 @@ class Steps
     when "UNKNOWN" then Queue.new.tap { |done| STRANGER << -> { done << in_thread(rest) } }.pop
     when "OUTSIDE" then Nemcon.outside { run(rest) }
     when "OTHER" then sql(Other.connection, rest)
+    when "DUMP" then { schema: ActiveRecord::SchemaDumper.dump(db, StringIO.new).string }
     when "CACHE" then sql(Cache.connection, rest)
     when "SEND" then sql(db, "INSERT INTO outbox (topic, body) VALUES ('events', '#{rest}')")
     when "FIBER" then Fiber.new { run(rest) }.resume
