@@ -16,7 +16,13 @@ import {
   randomStatement,
   type RandomStatement,
 } from "../../participant/resources/sqlite/generate.ts";
-import { isSchema, PART_REFUSALS, show, unsignedContents } from "../../participant/resources/sqlite/plain.ts";
+import {
+  isSchema,
+  PART_REFUSALS,
+  show,
+  unsignedContents,
+  withStrictTriggers,
+} from "../../participant/resources/sqlite/plain.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
 import { eventually } from "../processes.ts";
 import { replicas } from "../replicas/replicas.ts";
@@ -137,7 +143,7 @@ test(
       .map((seed) => ({ seed, dice: new Dice(seed) }))
       .map((each) => ({ ...each, shape: randomShape(each.dice) }))
       .filter(({ shape }) => isSchema(shape));
-    const part = await serve(drawn.map(({ shape }) => shape.script));
+    const part = await serve(drawn.map(({ shape }) => withStrictTriggers(shape.script)));
     const outcomes: string[] = [];
     for (const [at, { seed, dice, shape }] of drawn.entries())
       for (let number = 1; number <= 8; number += 1) {

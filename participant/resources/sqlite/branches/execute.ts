@@ -198,6 +198,7 @@ export class Executor {
     }
     const schema = this.file.lastSchema;
     assert(this.open.coversRows(transaction, branch, schema), "the locks of a redo cover all its rows");
+    if (this.open.fileTurn.of(transaction) !== null) this.open.guards?.requireParents(branch, schema);
     branch.phase = "voting";
     branch.ignoresForeignKeys = this.options.foreignKeys === "off";
     // The redo has this flag, and so its newer version, only if the branch has rows that could move.

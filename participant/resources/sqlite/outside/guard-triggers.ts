@@ -147,6 +147,17 @@ export function hasHeld(db: Database.Database): boolean {
   return db.prepare("SELECT 1 FROM main.sqlite_schema WHERE name = 'nemcon_held'").get() !== undefined;
 }
 
+/** Whether the table's guards, once it has them, refuse a statement that takes a parent key from it. */
+export function guardsAllParents(schema: Schema, table: Table): boolean {
+  const isGuarded = triggersOf(schema, table).has(guardName("BEFORE", "DELETE", table));
+  // `replacedParents` misses a REPLACE through such an index.
+  return isGuarded && !table.unique.some(({ isPartialOrExpression }) => isPartialOrExpression);
+}
+
+function guardName(when: string, event: string, { id }: Table): string {
+  return `nemcon_guard_${when}_${event}_${id}`.toLowerCase();
+}
+
 const knownTriggers = new WeakMap<Table, Map<string, string>>();
 
 /** The triggers that a table needs, by name. */
@@ -175,7 +186,7 @@ function guardsOf(schema: Schema, table: Table): Map<string, string> {
   const triggers = new Map<string, string>();
   const add = (when: string, event: string, conditions: readonly string[]): void => {
     if (conditions.length === 0) return;
-    const name = `nemcon_guard_${when}_${event}_${table.id}`.toLowerCase();
+    const name = guardName(when, event, table);
     triggers.set(
       name,
       `CREATE TRIGGER ${quoteName(name)} ${when} ${event} ON ${quoteName(table.name)} WHEN ${outlivingColumns(table, conditions.join(" OR "))} BEGIN SELECT RAISE(ABORT, ${quoteText(refusal(table.name))}); END`,

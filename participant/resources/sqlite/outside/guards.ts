@@ -7,8 +7,8 @@
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { SqliteBranch } from "../rows/branch.ts";
-import { countingSql, hasHeld, installGuards, withFile } from "./guard-triggers.ts";
-import { HeldKeys } from "../rows/held.ts";
+import { countingSql, guardsAllParents, hasHeld, installGuards, withFile } from "./guard-triggers.ts";
+import { HeldKeys, neededParentsOf } from "../rows/held.ts";
 import { hasFileTurn, subjectOf, type Lock, type LockTable } from "../rows/locks.ts";
 import { outsideCounter } from "../queries/snapshot.ts";
 import { readSchema, type Schema, schemaVersion } from "../statements/schema.ts";
@@ -68,6 +68,13 @@ export class Guards {
         this.missing.set(table, this.outside());
   }
 
+  /** Before a part's vote. With guards of rows, the tables of its parents stay open to other writers. */
+  requireParents({ changes }: SqliteBranch, schema: Schema): void {
+    const parents = [...neededParentsOf(changes, schema)].flatMap((id) => schema.tables.get(id) ?? []);
+    const others = parents.filter((table) => !changes.signatures.has(table.id) && guardsAllParents(schema, table));
+    this.require(new Set(others.map(({ id }) => id)));
+  }
+
   /** The next `install` begins anew, as after a change of the schema. */
   invalidate(): void {
     this.installed = null;
@@ -103,7 +110,14 @@ export class Guards {
   hold(branch: SqliteBranch, schema: Schema, locks: readonly Lock[]): void {
     this.release(branch);
     branch.held = this.holdsTables(locks)
-      ? this.held.takeTables(branch.changes, schema)
+      ? this.held.takeTables(
+          branch.changes,
+          schema,
+          (table) =>
+            this.installed?.schema.version === schema.version &&
+            this.installed.tables.has(table.id) &&
+            guardsAllParents(schema, table),
+        )
       : this.held.take(branch.changes, schema, branch.mayRenumber);
     if (branch.held === null && locks.some((lock) => subjectOf(lock) !== null)) branch.held = this.held.takeReads();
   }

@@ -74,14 +74,18 @@ function heldKeyText(values: readonly SqlValue[]): string {
 interface Holds {
   readonly rows: string;
   readonly values: readonly Place[];
-  readonly needed: readonly Place[];
-  readonly leaving: readonly Place[];
+  readonly needed: readonly PlaceOfKey[];
+  readonly leaving: readonly PlaceOfKey[];
 }
 
 interface Place {
   readonly space: string;
   /** null: only SQLite can compute the values, so that a row holds all of them. */
   readonly at: readonly number[] | null;
+}
+
+interface PlaceOfKey extends Place {
+  readonly foreignKey: ForeignKey;
 }
 
 const holdsOf = new WeakMap<Table, Holds>();
@@ -98,13 +102,14 @@ function holdsIn(table: Table): Holds {
     values: valuesHeld(table).map((index) =>
       index.isPartialOrExpression ? { space: valueSpace(index), at: null } : place(valueSpace(index), index.columns),
     ),
-    needed: table.foreignKeys.map((key) => place(neededSpace(key), key.columns)),
-    leaving: table.referencedBy.map((key) =>
-      place(
+    needed: table.foreignKeys.map((key) => ({ foreignKey: key, ...place(neededSpace(key), key.columns) })),
+    leaving: table.referencedBy.map((key) => ({
+      foreignKey: key,
+      ...place(
         leavingSpace(key),
         key.parentColumns.map((name) => columnAt(table, name)),
       ),
-    ),
+    })),
   };
   holdsOf.set(table, made);
   return made;
@@ -124,6 +129,28 @@ function takeRow(table: Table, { key, before, after }: RowChange, mayRenumber: b
   }
   for (const { space, at } of needed) takeValues(space, at, after, before, take);
   for (const { space, at } of leaving) takeValues(space, at, before, after, take);
+}
+
+type TakeOfKey = (foreignKey: ForeignKey, space: string, key: string) => void;
+
+/** Reports each parent key that the changes come to need, and each that they take away. */
+function forEachForeignKey({ rows }: Changes, { tables }: Schema, take: Record<"needed" | "leaving", TakeOfKey>): void {
+  for (const { table: id, before, after } of rows) {
+    const table = tables.get(id);
+    if (table === undefined) continue;
+    const { needed, leaving } = holdsIn(table);
+    for (const { foreignKey, space, at } of needed)
+      takeValues(space, at, after, before, (_, key) => take.needed(foreignKey, space, key));
+    for (const { foreignKey, space, at } of leaving)
+      takeValues(space, at, before, after, (_, key) => take.leaving(foreignKey, space, key));
+  }
+}
+
+/** The tables with parents that the changes come to need. */
+export function neededParentsOf(changes: Changes, schema: Schema): Set<string> {
+  const parents = new Set<string>();
+  forEachForeignKey(changes, schema, { needed: ({ parent }) => void parents.add(parent), leaving: () => undefined });
+  return parents;
 }
 
 /** @param other where this image has the same values, nothing more is held */
@@ -184,15 +211,24 @@ export class HeldKeys {
     return held;
   }
 
-  /** For a part, whose tables may have no guards of rows: its tables, their parents and their children. */
-  takeTables({ signatures, marks }: Changes, { tables }: Schema): HeldKey | null {
-    const ids = new Set(Array.from(marks.keys(), (name) => name.toLowerCase()));
-    for (const id of signatures.keys()) {
-      ids.add(id);
-      for (const { parent } of tables.get(id)?.foreignKeys ?? []) ids.add(parent);
-      for (const { child } of tables.get(id)?.referencedBy ?? []) ids.add(child);
-    }
+  /**
+   * For a part, whose tables may have no guards of rows. It holds its tables whole, and those with children of the keys that
+   * it takes away. Of a table with the parents that it needs, it holds only their keys if guards compare those.
+   */
+  takeTables(changes: Changes, schema: Schema, guardsParents: (table: Table) => boolean): HeldKey | null {
+    const ids = new Set([
+      ...Array.from(changes.marks.keys(), (name) => name.toLowerCase()),
+      ...changes.signatures.keys(),
+    ]);
     let held: HeldKey | null = null;
+    forEachForeignKey(changes, schema, {
+      needed: ({ parent }, space, key) => {
+        const table = schema.tables.get(parent);
+        if (table !== undefined && guardsParents(table)) held = this.add(space, key, held);
+        else ids.add(parent);
+      },
+      leaving: ({ child }) => void ids.add(child),
+    });
     for (const id of ids) held = this.add(tableSpace(id), EVERYTHING, held);
     return held;
   }

@@ -49,6 +49,15 @@ export function openWatched(script: string): SqliteDatabase.Database {
   return watched;
 }
 
+/** SQLite checks a STRICT table's types first under a BEFORE INSERT trigger, which only some tables get for parts. */
+export function withStrictTriggers(script: string): string {
+  const plain = openPlain(script);
+  const tables = plain.prepare<[], string>("SELECT name FROM pragma_table_list WHERE strict").pluck().all();
+  plain.close();
+  const triggers = tables.map((name) => `CREATE TRIGGER ${name}_strict BEFORE INSERT ON ${name} BEGIN SELECT 1; END`);
+  return [script, ...triggers].join(";\n");
+}
+
 export interface Outcome {
   readonly failed: boolean;
   /** COMMIT was refused for a foreign key, and `foreign_key_check` finds none that is broken. */

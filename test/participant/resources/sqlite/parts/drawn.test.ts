@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { byTier, firstSeed } from "../../../../support/counts.ts";
 import { id, redoOf, voteOf } from "../bench.ts";
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "../generate.ts";
-import { isSchema, openWatched, PART_REFUSALS, show, unsignedContents } from "../plain.ts";
+import { isSchema, openWatched, PART_REFUSALS, show, unsignedContents, withStrictTriggers } from "../plain.ts";
 import { application } from "./application.ts";
 
 const runs = Number(process.env["NEMCON_PARTS_RUNS"] ?? byTier({ quick: 8, ci: 12, soak: 300 }));
@@ -43,7 +43,7 @@ function migration(dice: Dice, { tables }: Shape): RandomStatement[] {
 }
 
 function expectSameRun(dice: Dice, shape: Shape, plain: SqliteDatabase.Database, story: string[]): void {
-  const { bench, own, request } = application(shape.script);
+  const { bench, own, request } = application(withStrictTriggers(shape.script));
   const draw = (what: string): RandomStatement[] => {
     const statements = Array.from({ length: 1 + dice.below(4) }, () => randomStatement(dice, shape));
     story.push(
@@ -78,6 +78,15 @@ function expectSameRun(dice: Dice, shape: Shape, plain: SqliteDatabase.Database,
     }
     expect(unsignedContents(own)).toEqual(unsignedContents(plain));
     expect(own.pragma("integrity_check")).toEqual(plain.pragma("integrity_check"));
+  }
+  // A writer that does not wait misses the prepared rows, so only the commit is judged from here on.
+  for (let number = 9; number <= 12; number += 1) {
+    const statements = draw(`part ${number}`);
+    const vote = request(number, () => runAll(own, statements)) === "ok" ? bench.prepare(id(number), null) : null;
+    const isPrepared = vote !== null && voteOf(vote) === "yes";
+    if (isPrepared) runAll(own, [...draw("plain, before the commit"), ...draw("plain, before the commit")]);
+    const ending = bench.end([id(number), isPrepared ? "commit" : "abort"]);
+    expect(ending).toEqual([isPrepared ? { kind: "applied", outcome: "ok" } : null]);
   }
   const changes = migration(dice, shape);
   expect(runAll(own, changes)).toEqual(runAll(plain, changes));

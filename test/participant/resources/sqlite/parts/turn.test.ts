@@ -119,7 +119,7 @@ test.each(["allowed", "refused"] as const)(
     const redo = redoOf(bench.prepare(id(1), null));
     const refuses = (table: string) =>
       (bench.outsideRun(`INSERT INTO ${table} DEFAULT VALUES`, []) ?? "").startsWith("Refused by nemcon");
-    expect(["t", "p", "c", "other"].map(refuses)).toEqual([true, true, true, false]);
+    expect(["t", "p", "c", "other"].map(refuses)).toEqual([true, false, false, false]);
     bench.settings = { parts };
     bench.restart({ [id(1)]: redo });
     expect([refuses("t"), ofParts(bench).length > 0]).toEqual([true, parts === "allowed"]);
@@ -127,6 +127,31 @@ test.each(["allowed", "refused"] as const)(
     expect([refuses("t"), bench.rows("SELECT count(*) FROM t"), bench.alarms]).toEqual([false, [[2n]], []]);
   },
 );
+
+const ORDERS = `CREATE TABLE users (id INTEGER PRIMARY KEY, email UNIQUE, seen); CREATE TABLE orders (user REFERENCES users);
+  INSERT INTO users VALUES (1, 'a', 0), (2, 'b', 0);`;
+const ORDER = "INSERT INTO orders VALUES (1)";
+
+test.each([
+  [ORDER, "UPDATE users SET seen = 1", false, ""],
+  [ORDER, "DELETE FROM users WHERE id = 2; INSERT INTO users (email) VALUES ('c')", false, ""],
+  [ORDER, "DELETE FROM users WHERE id = 1", true, ""],
+  [ORDER, "UPDATE users SET id = 9 WHERE id = 1", true, ""],
+  [ORDER, "UPDATE OR REPLACE users SET email = 'a' WHERE id = 2", true, ""],
+  [ORDER, "REPLACE INTO users VALUES (3, 'A', 0)", true, "CREATE UNIQUE INDEX i ON users (lower(email))"],
+  ["UPDATE users SET seen = 1", ORDER, false, ""],
+  ["DELETE FROM users WHERE id = 1", ORDER, true, ""],
+])("while a part with %s is prepared, %s is refused: %s", (part, write, isRefused, index) => {
+  for (const restarts of [false, true]) {
+    const { bench, own, request } = application(ORDERS + index);
+    request(1, part);
+    const redo = redoOf(bench.prepare(id(1), null));
+    if (restarts) bench.restart({ [id(1)]: redo });
+    const refusals = write.split(";").flatMap((each) => bench.outsideRun(each, []) ?? []);
+    expect(refusals).toEqual(isRefused ? [expect.stringContaining("Refused by nemcon")] : []);
+    expect([bench.commit(id(1)), own.pragma("foreign_key_check")]).toEqual([[{ kind: "applied", outcome: "ok" }], []]);
+  }
+});
 
 test("a part passes the guards that an aborted branch has left in the file", () => {
   const { bench, request } = application(SCHEMA);
