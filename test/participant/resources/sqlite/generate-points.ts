@@ -40,9 +40,9 @@ export function plainShape(dice: Dice, isExplicit = false): PlainShape {
   );
   const more = dice.chance(0.3) ? "; CREATE INDEX plain ON t(a, c)" : "";
   const partial = dice.chance(0.1) ? "; CREATE INDEX partly ON t(a) WHERE c > 2" : "";
-  const watched = dice.chance(0.1)
-    ? "; CREATE TABLE l(x); CREATE TRIGGER w AFTER UPDATE ON t BEGIN INSERT INTO l VALUES (new.a); END"
-    : "";
+  // The automatic rowid of an insert would depend on the order of the branches.
+  const note = isExplicit ? "REPLACE INTO l (rowid, x) VALUES (1, new.a)" : "INSERT INTO l VALUES (new.a)";
+  const watched = dice.chance(0.1) ? `; CREATE TABLE l(x); CREATE TRIGGER w AFTER UPDATE ON t BEGIN ${note}; END` : "";
   const script = `CREATE TABLE p(id INTEGER PRIMARY KEY, n); INSERT INTO p VALUES (1, 0), (2, 0), (3, 0); CREATE TABLE ${table}${more}${partial}${watched}`;
   const key = table.includes("(b, id)") ? ["b", "id"] : ["id"];
   return {

@@ -339,7 +339,10 @@ export function hasDeleteTrigger(script: string): boolean {
 
 /** Triggers that write to their own row. They count, so that a firing too many shows. */
 function stamps(dice: Dice, { name, key }: TableShape): string[] {
-  const own = (key.length === 0 ? ["rowid"] : key).map((column) => `${column} = new.${column}`).join(" AND ");
+  // A column's own collation may hold two keys equal that the key's index tells apart.
+  const own = (key.length === 0 ? ["rowid"] : key)
+    .map((column) => `${column} = new.${column} COLLATE BINARY`)
+    .join(" AND ");
   const stamp = `BEGIN UPDATE ${name} SET stamp = stamp + 1 WHERE ${own}; END`;
   const when = dice.one(["", "", "WHEN new.stamp = old.stamp", "WHEN new.stamp < 3"]);
   return [

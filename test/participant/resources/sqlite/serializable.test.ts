@@ -36,6 +36,8 @@ interface Counts {
 }
 
 class History {
+  /** false: plain SQLite has refused a sound commit, so the history ends. */
+  isComparable = true;
   private readonly dice: Dice;
   private readonly shape: Shape;
   private readonly statementOf: () => RandomStatement;
@@ -187,7 +189,13 @@ class History {
       this.model.exec("RELEASE item");
       expect(now, `${this.story}\n${statements.map(({ statement }) => statement).join("; ")}`).toEqual(results);
     }
-    this.model.exec("COMMIT");
+    try {
+      this.model.exec("COMMIT");
+    } catch (error) {
+      // SQLite does not see that a later parent of another type satisfies a deferred key, though its own check does.
+      if (this.model.pragma("foreign_key_check", { simple: true }) !== undefined) throw error;
+      this.isComparable = false;
+    }
   }
 }
 
@@ -236,7 +244,7 @@ test.each([
         ways,
       );
       try {
-        for (let step = 0; step < 60; step += 1) history.step();
+        for (let step = 0; step < 60 && history.isComparable; step += 1) history.step();
       } catch (error) {
         throw new Error(`seed ${seed}\n${history.story}`, { cause: error });
       } finally {
