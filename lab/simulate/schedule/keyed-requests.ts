@@ -45,7 +45,16 @@ export function withKeyedRequests(schedule: Schedule, chaosMs: number): Schedule
   }
   const drawn = { ...schedule, setup, keyed };
   const hasHome = participants.length > 1 && random.chance(HOME_SHARE);
-  return withFunction(hasHome ? withHome(drawn, random, participants, chaosMs) : drawn, participants, chaosMs);
+  return withoutBlockingLoss(
+    withFunction(hasHome ? withHome(drawn, random, participants, chaosMs) : drawn, participants, chaosMs),
+  );
+}
+
+/** As for other transactions, a participant is only lost for good if each request can end without it. */
+function withoutBlockingLoss(schedule: Schedule): Schedule {
+  const blocks = (node: string): boolean =>
+    schedule.keyed.some(({ protocol, work }) => node in work && !capabilitiesOf(protocol).lostParticipants);
+  return { ...schedule, faults: schedule.faults.filter((fault) => fault.kind !== "retired" || !blocks(fault.node)) };
 }
 
 /** Adds the runs of a function with a key. It changes each participant that it uses, so that each knows the key. */
