@@ -182,7 +182,7 @@ export function storesKeys(heading: WorkHeading): boolean {
 }
 
 /** An older transaction may have used the key, and its row may be deleted. */
-export function isExpired(key: string, deletedTo: number): boolean {
+function isExpired(key: string, deletedTo: number): boolean {
   const madeMs = timeOfKey(key);
   return madeMs !== null && madeMs <= deletedTo;
 }

@@ -4,7 +4,6 @@ export { readTableChanges, writeTableChanges } from "./packed.ts";
 export {
   inOrder,
   isAlwaysKept,
-  isExpired,
   storesKeys,
   usedByMembers,
   workOnTables,

@@ -215,6 +215,7 @@ test.for(wideSeeds)("single rows of many tables are written as plain SQLite writ
       const drawn = randomStatement(dice, shape);
       story.push(`${drawn.statement} -- ${drawn.parameters.map(show).join(", ")}`);
       if (!expectSameOutcome(opened, id(number), drawn)) return;
+      expect(bench.resource.openBranches).toEqual([]);
     }
     compare(bench, plain, "at the end");
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Idempotency keys in the SQLite file: how many bytes they take, and what becomes of old ones. */
 
 import type Database from "better-sqlite3";
-import { timeOfKey, type TransactionKey } from "../../../runtime/values/index.ts";
+import { timeOfKey } from "../../../runtime/values/index.ts";
 import type { KeyOf, ValuesOf } from "../index.ts";
 
 /** What a key takes besides its texts and bytes. */
@@ -74,13 +74,6 @@ export class SqliteKeys {
   /** The latest time that a deleted key said it was made at; 0: none was deleted that said so. */
   get deletedTo(): number {
     return this.totals.deletedTo;
-  }
-
-  /** Whether one of these keys is stored. One statement for each caller costs a fraction of one for each key. */
-  hasAny(keys: readonly TransactionKey[]): boolean {
-    for (const [caller, own] of Map.groupBy(keys, (each) => each.caller))
-      if (this.statements.any.get(JSON.stringify(own.map(({ key }) => key)), caller) !== undefined) return true;
-    return false;
   }
 
   /** The transactions that have used a key, one for each caller. The index begins with the caller, so each is looked up. */
@@ -171,10 +164,6 @@ function prepareAll(database: Database.Database) {
       'SELECT key_bytes AS bytes, keys_deleted_to AS "deletedTo" FROM main.nemcon_state',
     ),
     save: database.prepare("UPDATE main.nemcon_state SET key_bytes = ?, keys_deleted_to = ?"),
-    // With a bare parameter SQLite would plan the statement anew at each call, for the value of the parameter.
-    any: one<number>(
-      "SELECT 1 FROM json_each(?) AS wanted CROSS JOIN main.nemcon_keys AS k ON k.caller = ? || '' AND k.key = wanted.value",
-    ),
     oldest: one<number | null>("SELECT min(age) FROM main.nemcon_keys"),
     old: database.prepare<unknown[], OldKey>(
       `SELECT caller, key, ${SIZE} AS bytes FROM main.nemcon_keys WHERE age <= ? ORDER BY age LIMIT ${MOST_AT_ONCE}`,

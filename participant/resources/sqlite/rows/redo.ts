@@ -56,7 +56,7 @@ const FLAGGED_VERSION = 8;
 const VERSION = 9;
 
 /**
- * The flags of a redo. ofUpdate, which only releases up to 0.23 write: no locks are listed; it has those of its only row, and
+ * The flags of a redo. ofUpdate, which only releases up to 0.22.1 wrote: no locks are listed; it has those of its only row, and
  * of its idempotency key. widened: a table lock is listed without its slices, so that it may clash with another prepared
  * branch's.
  */

@@ -12,18 +12,6 @@ function tablesWith(rows: readonly KeyRow[]): SqliteTables {
   return tables;
 }
 
-test.each(["007", "a\0b", '"\\\n', "ä😀\u2028", "null"])(
-  "the key %j is found among others, for its caller only",
-  (key) => {
-    const { keys } = tablesWith([{ key: { caller: "shop", key }, values }]);
-    const others = [
-      { caller: "", key },
-      { caller: "shop", key: `${key}x` },
-    ];
-    expect([keys.hasAny(others), keys.hasAny([...others, { caller: "shop", key }])]).toEqual([false, true]);
-  },
-);
-
 test.each(["nothing", "caller", "results", "value"])("keys that are written together may differ in: %s", (field) => {
   const rows = Array.from({ length: 41 }, (_, at) => ({
     key: { caller: field === "caller" ? `c${at}` : "", key: `ä${at}` },
