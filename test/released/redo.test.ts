@@ -1,7 +1,7 @@
 /**
  * Redos as releases wrote them. Version 8 of 0.21.0 has two searches in one table, prepared under `foreignKeys: off`.
  * Version 9 of 0.21.1 has a replaced row, and a new one whose hidden rowid may move. The prepared part of 0.22.0 comes
- * with the tables and triggers of its file. The updates of one row of 0.23.0 list no locks, and the second has a key.
+ * with the tables and triggers of its file. The updates of one row of 0.22.1 list no locks, and the second has a key.
  */
 
 import { readFileSync } from "node:fs";
