@@ -44,15 +44,17 @@ export class WorkForwarder {
     this.stubs.set(place, stub);
     const participant = request.participant === "" ? node : request.participant;
     return new Promise((resolve, reject) => {
-      stub.forCall().Execute(
-        { ...request, participant },
-        metadataFor(caller),
-        { deadline },
-        (error: ServiceError | null, answer) => {
-          if (error === null && answer !== undefined) resolve(answer);
-          else reject(passedOn(error));
-        },
-      );
+      stub
+        .forCall()
+        .Execute(
+          { ...request, participant },
+          metadataFor(caller),
+          { deadline },
+          (error: ServiceError | null, answer) => {
+            if (error === null && answer !== undefined) resolve(answer);
+            else reject(passedOn(error));
+          },
+        );
     });
   }
 

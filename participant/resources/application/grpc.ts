@@ -97,23 +97,19 @@ export class GrpcConnection implements ApplicationConnection {
 
   private call(path: string, request: Buffer, signal: AbortSignal): Promise<Buffer> {
     // A channel that has failed to connect refuses calls for up to two minutes, and keeps stale addresses from DNS.
-    if (this.client?.current.getChannel().getConnectivityState(false) === connectivityState.TRANSIENT_FAILURE) this.close();
+    if (this.client?.current.getChannel().getConnectivityState(false) === connectivityState.TRANSIENT_FAILURE)
+      this.close();
     this.client ??= new RenewedStub(this.connect);
     const { client } = this;
     const url = this.origin + path;
     return new Promise((resolve, reject) => {
-      const call = client.forCall().makeUnaryRequest(
-        path,
-        unchanged,
-        unchanged,
-        request,
-        this.metadata.clone(),
-        (error, bytes) => {
+      const call = client
+        .forCall()
+        .makeUnaryRequest(path, unchanged, unchanged, request, this.metadata.clone(), (error, bytes) => {
           signal.removeEventListener("abort", cancel);
           if (error === null) resolve(bytes ?? Buffer.alloc(0));
           else reject(failureOf(error, url));
-        },
-      );
+        });
       const cancel = (): void => {
         reject(new Error(`${url}: ${(signal.reason as Error).message}`));
         call.cancel();
