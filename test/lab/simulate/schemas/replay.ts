@@ -65,17 +65,26 @@ export class Replay {
   judgeFailure(what: string, earlier: readonly Answered[], call: readonly DrawnStatement[], isVote: boolean): void {
     // Which automatic id the failed call had is not known, and a statement after it may have met that row.
     if (call.slice(0, -1).some(({ adds }) => adds?.key === null)) return;
-    this.undoing(() => {
-      this.orReport(what, () => earlier.forEach((each) => this.repeat(what, each)));
-      try {
-        for (const statement of call) runOn(this.plain, statement);
-      } catch (error) {
-        if (error instanceof SqliteDatabase.SqliteError) return;
-        throw error;
-      }
-      const isBroken = isVote && this.plain.prepare("PRAGMA foreign_key_check").get() !== undefined;
-      if (!isBroken) this.report("failures", `${what} has failed, and works in plain SQLite`);
-    });
+    const fails = (statements: readonly DrawnStatement[]): boolean =>
+      this.undoing(() => {
+        this.orReport(what, () => earlier.forEach((each) => this.repeat(what, each)));
+        try {
+          for (const statement of statements) runOn(this.plain, statement);
+        } catch (error) {
+          if (error instanceof SqliteDatabase.SqliteError) return true;
+          throw error;
+        }
+        return isVote && this.plain.prepare("PRAGMA foreign_key_check").get() !== undefined;
+      });
+    // SQLite's own id may be that of a parent which the call has deleted, and a skipped id then leaves its children alone.
+    if (!fails(call) && !fails(call.map((each) => this.withSkippedId(each))))
+      this.report("failures", `${what} has failed, and works in plain SQLite`);
+  }
+
+  /** The statement with the highest automatic id that `judgeId` allows. */
+  private withSkippedId(statement: DrawnStatement): DrawnStatement {
+    if (statement.adds?.key !== null) return statement;
+    return { ...statement, parameters: statement.parameters.with(0, this.highest.get(statement.adds.table)! + 1n) };
   }
 
   commit(what: string, statements: readonly Answered[]): void {
