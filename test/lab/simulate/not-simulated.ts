@@ -66,6 +66,7 @@ export const notSimulated = [
       "coordinator/admission/pace.ts",
       "coordinator/api/stream.ts",
       "coordinator/api/transactions.ts",
+      "coordinator/ids/stream-ids.ts",
       "service/",
     ],
     tests: ["test/coordinator/", "test/service/", "test/system/clients/streams.test.ts"],
