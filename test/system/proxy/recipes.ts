@@ -1,7 +1,7 @@
 /** A service for each recipe and database, and one with Django, each behind its proxy, and an enlisted one. Each can call all others. */
 
 import type { ChildProcess } from "node:child_process";
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
@@ -9,7 +9,9 @@ import { freePorts } from "../../../runtime/process/ports.ts";
 import { startPuppet } from "../../contract/puppet.ts";
 import { commandOf } from "../../orm/frameworks/launch.ts";
 import { startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { goOrms, javaOrms, pythonOrms, type CommandLine } from "../../support/orms.ts";
+import { pythonOrms, type CommandLine } from "../../support/orms.ts";
+import { buildGo } from "./services/go.ts";
+import { buildSpring } from "./services/spring.ts";
 import { at, placesFor, Sidecars, type Place, type Sidecar } from "./sidecars.ts";
 import { startNginx, Workers, type WorkerPorts } from "./workers.ts";
 
@@ -26,7 +28,6 @@ export type Name = (typeof NAMES)[number];
 
 const TABLES = "CREATE TABLE orders (name text)";
 const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
-const recipe = (file: string): string => pathOf(`../../../examples/recipes/${file}`);
 
 export class Services {
   readonly group = new Sidecars();
@@ -143,17 +144,8 @@ export class Services {
 
   private async programOf(name: Name): Promise<CommandLine> {
     const folder = this.folderOf(name);
-    if (name === "go") {
-      for (const file of ["joined.go", "proxied.go"]) cpSync(recipe(file), join(folder, file));
-      cpSync(pathOf("services/steps.go"), join(folder, "steps.go"));
-      return goOrms(folder);
-    }
-    if (name === "spring") {
-      const recipes = ["NemconFilter.java", "NemconCalls.java"];
-      for (const file of recipes)
-        writeFileSync(join(folder, file), `package steps;\n${readFileSync(recipe(file), "utf8")}`);
-      return [...(await javaOrms(folder, ["-d", ".", pathOf("services/Steps.java"), ...recipes])), "steps.Steps"];
-    }
+    if (name === "go") return buildGo(folder);
+    if (name === "spring") return buildSpring(folder);
     if (name === "django") return [...(await pythonOrms()), "-B", pathOf("services/steps.py")];
     return [process.execPath, pathOf("services/enlisted.ts")];
   }

@@ -1,14 +1,15 @@
 /** The recipes for Spring and Go behind their proxies: how a handler fails, reruns, calls without a proxy, and sessions. */
 
 import { randomUUID } from "node:crypto";
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
 import { startPuppet, type Puppet } from "../../contract/puppet.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { goOrms, javaOrms, type CommandLine } from "../../support/orms.ts";
+import type { CommandLine } from "../../support/orms.ts";
+import { buildGo } from "./services/go.ts";
+import { buildSpring } from "./services/spring.ts";
 import { at, placesFor, Sidecars, type Place } from "./sidecars.ts";
 
 /** The last two are Spring too, and name its store of sessions. */
@@ -33,22 +34,6 @@ const SAVE = "INSERT INTO orders VALUES ('$NAME')";
 const CALL = `CALL $CALLEE/orders ${JSON.stringify({ steps: [SAVE] })}`;
 
 const calleeOf = (name: Name): Name => (name === "go" ? "spring" : "go");
-const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
-const recipe = (file: string): string => pathOf(`../../../examples/recipes/${file}`);
-
-function buildGo(folder: string): Promise<CommandLine> {
-  mkdirSync(folder);
-  for (const file of ["joined.go", "proxied.go"]) cpSync(recipe(file), join(folder, file));
-  cpSync(pathOf("services/steps.go"), join(folder, "steps.go"));
-  return goOrms(folder);
-}
-
-async function buildSpring(folder: string): Promise<CommandLine> {
-  mkdirSync(folder);
-  const files = ["NemconFilter.java", "NemconCalls.java"];
-  for (const file of files) writeFileSync(join(folder, file), `package steps;\n${readFileSync(recipe(file), "utf8")}`);
-  return [...(await javaOrms(folder, ["-d", ".", pathOf("services/Steps.java"), ...files])), "steps.Steps"];
-}
 
 describe.skipIf(isMissing("postgres"))("behind the proxy", () => {
   const group = new Sidecars();
