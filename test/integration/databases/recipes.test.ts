@@ -1,34 +1,20 @@
-/** The manual's examples for Python, and its recipes for Go and Java. */
+/** The manual's examples for Python, and its recipes for Java. */
 
-import { execFile } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { Pool } from "pg";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { Transaction } from "../../../client/index.ts";
-import { joinPg } from "../../../orm/index.ts";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { recipeWith } from "../../orm/recipes.ts";
 import { ownFolder, programOf, startService } from "../../orm/service.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { goOrms, javaOrms, pythonOrms, runIn, type CommandLine } from "../../support/orms.ts";
+import { javaOrms, pythonOrms, runIn, type CommandLine } from "../../support/orms.ts";
 import { pageOf } from "../../system/manual/page.ts";
-import { NEVER_MS } from "../../system/processes.ts";
-import { ExternalCluster, until } from "./cluster.ts";
 import { expectRules, stockOn } from "./stock.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const PROGRAMS = [
   "with_sqlalchemy.py",
   "with_django.py",
-  "gorm.go",
-  "caller.go",
-  "transact.go",
   "Spring.java",
   "Boot.java",
   "Overwrites.java",
@@ -37,24 +23,13 @@ const PROGRAMS = [
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
-  const [folder, take] = [ownFolder(), pageOf("docs/use/python.md#recipes-for-go-and-java")];
+  const [folder, take] = [ownFolder(), pageOf("docs/use/python.md#spring-without-http")];
   for (const file of PROGRAMS)
     writeFileSync(
       join(folder, file),
       programOf(file, (words) => recipeWith(words) ?? take(words)),
     );
   return folder;
-}
-
-const goFolder = mkdtempSync(join(tmpdir(), "nemcon-go-"));
-afterAll(() => rmSync(goFolder, { recursive: true }));
-let goProgram: Promise<CommandLine> | undefined;
-
-/** Builds the Go files of a project with the recipes, once for all tests. */
-function inGo(folder: string): Promise<CommandLine> {
-  for (const file of ["gorm.go", "caller.go", "transact.go"]) cpSync(join(folder, file), join(goFolder, file));
-  cpSync(join(root, "examples", "recipes", "joined.go"), join(goFolder, "joined.go"));
-  return (goProgram ??= goOrms(goFolder));
 }
 
 /** For a port and a path: what sends a request, and returns its status with its failure or its body. */
@@ -131,49 +106,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect(await cluster.messages("orders", "placed")).toEqual([{ item: "lamp" }]);
   });
 
-  test("the caller in Go aborts with its own ORM's write, runs again after a conflict, and repeats its value", async () => {
-    const [program] = await inGo(project());
-    const { url, sold, orders, sidecar } = await withOrders();
-    await orders.sql(
-      "CREATE TABLE orders (id serial PRIMARY KEY)",
-      `CREATE FUNCTION lose() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE SQLSTATE '40001'; END $$`,
-      "CREATE TRIGGER lose AFTER INSERT ON orders FOR EACH ROW WHEN (NEW.id = 3) EXECUTE FUNCTION lose()",
-    );
-    const pool = new Pool({ connectionString: url });
-    const failures = ["OVERLOADED The pool is exhausted.", "CONFLICT A statement failed."];
-    const stock = createServer(({ headers }, response) => {
-      const failure = failures.shift();
-      if (failure !== undefined) response.writeHead(500, { "Nemcon-Failure": failure });
-      const selling = joinPg(pool, headers["nemcon-ticket"], (db) => db.query("INSERT INTO sale VALUES ('a')"));
-      void selling.finally(() => response.end());
-    });
-    await once(stock.listen(0, "127.0.0.1"), "listening");
-    onTestFinished(() => (stock.close(), pool.end()));
-    const args = [orders.url, `http://127.0.0.1:${(stock.address() as AddressInfo).port}`, "Zürich 1"];
-    const order = async () => (await promisify(execFile)(program, args, { env: sidecar })).stdout;
-    expect(await order()).toMatch(/NOT_JOINED.*The pool is exhausted/);
-    expect([await sold(), await orders.sql("TABLE orders")]).toEqual([[], []]);
-    // The callee's conflict takes the id 2, and the caller's own conflict the id 3.
-    for (const sales of [["a"], []])
-      expect([await order(), await sold(), await orders.sql("TABLE orders")]).toEqual(["4 <nil>", sales, [["4"]]]);
-    expect(await orders.sql("TABLE sale")).toEqual([["Zürich 1"]]);
-  });
-
-  test("GORM loses no update with the manual's lock", async () => {
-    const folder = project();
-    const command = await inGo(folder);
-    const cluster = await ExternalCluster.start();
-    const { url, sql, balances } = await cluster.bank(server, "bank", { "times.lockWaitMs": String(NEVER_MS) });
-    const service = startService(folder, [...command, url]);
-    const withdraw = (tx: Transaction) => tx.on("bank").invite((ticket) => service("GORM", ticket, "", "withdraw"));
-    const [first, second] = [await cluster.client.begin(), await cluster.client.begin()];
-    expect(await withdraw(first)).toBe("ok");
-    const waiting = withdraw(second);
-    await until("the second waits", async () => (await sql("SELECT 1 FROM pg_locks WHERE NOT granted")).length > 0);
-    await first.commit();
-    expect([await waiting, (await second.commit()).kind, await balances()]).toEqual(["ok", "committed", [98, 100]]);
-  });
-
   test("behind the filter, a Spring Boot request keeps its meaning or aborts with the cause", async () => {
     const folder = project();
     const java = await javaOrms(folder, ["-d", ".", "Boot.java"]);
@@ -240,7 +172,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const others: Readonly<Record<string, (folder: string) => Promise<CommandLine>>> = {
     SQLAlchemy: async () => [...(await pythonOrms()), "with_sqlalchemy.py"],
     Django: async () => [...(await pythonOrms()), "with_django.py"],
-    GORM: inGo,
     Spring: async (folder) => [...(await javaOrms(folder, ["Spring.java"])), "Spring"],
   };
 
@@ -250,12 +181,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const shop = await stockOn(server);
     const sell = startService(folder, [...command, shop.url]);
     await expectRules(shop, sell, orm);
-    if (orm === "GORM") {
-      const tx = await shop.cluster.client.begin();
-      const call = (fault: string) => tx.on("stock").invite((ticket) => sell(orm, ticket, "a", fault));
-      const ended = [await call(""), await call("take back"), (await tx.commit()).kind, await shop.sold()];
-      expect(ended, "a second call").toEqual(["ok", expect.stringContaining("NC004"), "aborted", []]);
-    }
     if (orm !== "Spring") return;
     const ended = await shop.order((ticket) => sell(orm, ticket, "a", "rollback-only"));
     expect([...ended, await shop.sold()]).toEqual([expect.stringContaining("asked for a rollback"), "aborted", []]);
