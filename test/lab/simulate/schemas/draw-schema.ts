@@ -1,4 +1,4 @@
-/** Drawn schemas of applications: each kind of key, with constraints, parents, triggers and search indexes. */
+/** Drawn schemas of applications: each kind of key, with collations, defaults, constraints, parents, triggers and indexes. */
 
 import type { SeededRandom } from "../../../../lab/random.ts";
 
@@ -6,10 +6,15 @@ import type { SeededRandom } from "../../../../lab/random.ts";
 type KeyKind = "integer" | "autoincrement" | "text" | "clustered";
 /** "by-key" finds its entries by the table's key. "incomplete" was added later, and lacks all but one of the rows. */
 type IndexKind = "none" | "external" | "fts4" | "rtree" | "by-key" | "incomplete";
+type Collation = "BINARY" | "NOCASE" | "RTRIM";
 
 export interface DrawnTable {
   readonly name: string;
   readonly key: KeyKind;
+  /** How its key is compared. */
+  readonly collation: Collation;
+  /** Whether only the key's index has that collation, and not its column. SQLite lets no foreign key refer to such a key. */
+  readonly isCollatedInKey: boolean;
   readonly index: IndexKind;
   /** The highest key of its first rows. */
   readonly last: number;
@@ -27,6 +32,9 @@ export interface DrawnSchema {
 }
 
 const KEY_KINDS: readonly KeyKind[] = ["integer", "integer", "autoincrement", "text", "text", "clustered"];
+const COLLATIONS: readonly Collation[] = ["BINARY", "BINARY", "NOCASE", "RTRIM"];
+/** All of these are 20 in a column of integers. */
+const TWENTIES = ["20", "+20", "'20'", "20.0", "0x14", "(4 * 5)"];
 
 export const WORDS = ["red", "blue", "lamp", "desk"] as const;
 
@@ -39,6 +47,12 @@ export function keyOf(table: DrawnTable, number: number): bigint | string {
   return isNumbered(table) ? BigInt(number) : `k${String(number).padStart(4, "0")}`;
 }
 
+/** Another text that the table's key takes for the same one. */
+export function respelled({ collation }: DrawnTable, key: bigint | string): bigint | string {
+  if (typeof key === "bigint" || collation === "BINARY") return key;
+  return collation === "NOCASE" ? key.toUpperCase() : `${key} `;
+}
+
 export function drawSchema(random: SeededRandom): DrawnSchema {
   const tables: DrawnTable[] = [];
   const script = ["CREATE TABLE audit (source TEXT, change INTEGER)"];
@@ -47,17 +61,23 @@ export function drawSchema(random: SeededRandom): DrawnSchema {
   const isPlain = random.chance(0.4);
   for (const name of ["a", "b", "c"].slice(0, random.pick([2, 2, 3]))) {
     const key = random.pick(KEY_KINDS);
+    const isText = key === "text" || key === "clustered";
+    const isCollatedInKey = isText && random.chance(0.3);
+    const parents = (isPlain ? tables.slice(0, 1) : tables).filter((each) => !each.isCollatedInKey);
     const table: DrawnTable = {
       name,
       key,
+      collation: isText ? random.pick(COLLATIONS) : "BINARY",
+      isCollatedInKey,
       index: isPlain ? "none" : random.pick(indexKindsFor(key)),
       last: random.pick([6, 6, 120]),
       hasCheck: random.chance(0.75),
-      hasPointers: !isPlain && key === "text" && random.chance(0.6),
-      parent: tables.length > 0 && random.chance(0.9) ? random.pick(isPlain ? tables.slice(0, 1) : tables) : null,
+      hasPointers: !isPlain && key === "text" && !isCollatedInKey && random.chance(0.6),
+      parent: parents.length > 0 && random.chance(0.9) ? random.pick(parents) : null,
     };
     tables.push(table);
     script.push(definitionOf(random, table), ...(!isPlain && random.chance(0.3) ? auditOf(table) : []));
+    if (random.chance(0.3)) script.push(plainIndexOf(random, table));
     if (table.index === "incomplete") incomplete.push(indexOf(table), indexLastRow(table));
     else script.push(indexOf(table));
     script.push(rowsOf(table));
@@ -77,18 +97,36 @@ function definitionOf(random: SeededRandom, table: DrawnTable): string {
   const timing = random.pick(["", "DEFERRABLE INITIALLY DEFERRED", "DEFERRABLE INITIALLY DEFERRED"]);
   const reference =
     parent && `${isNumbered(parent) ? "INTEGER" : "TEXT"} REFERENCES ${parent.name} ${action} ${timing}`;
+  const [id, ...keyClause] = keyColumnOf(random, table);
+  const unique = random.pick(["", "", "", "UNIQUE", "UNIQUE", "UNIQUE ON CONFLICT REPLACE"]);
   const columns = [
-    `id ${isNumbered(table) ? "INTEGER" : "TEXT"} PRIMARY KEY ${key === "autoincrement" ? "AUTOINCREMENT" : ""}`,
-    `n INTEGER NOT NULL ${hasCheck ? "CHECK (n >= 0)" : ""}`,
-    `tag TEXT ${random.chance(0.4) ? "UNIQUE" : ""}`,
-    "words TEXT",
+    id,
+    `n INTEGER NOT NULL DEFAULT ${random.pick(TWENTIES)} ${hasCheck ? "CHECK (n >= 0)" : ""}`,
+    `tag ${random.pick(["TEXT", "TEXT", "NUMERIC", ""])} COLLATE ${random.pick(COLLATIONS)} ${unique}`,
+    `words TEXT ${random.pick(["", "DEFAULT red", "DEFAULT 'blue'", "DEFAULT ('la' || 'mp')"])}`,
     `parent ${reference ?? "INTEGER"}`,
     ...(random.chance(0.15) ? ["twice INTEGER AS (2 * n)"] : []),
+    ...keyClause,
   ];
   const definition = `CREATE TABLE ${name} (${columns.join(", ")}) ${key === "clustered" ? "WITHOUT ROWID" : ""}`;
   if (!table.hasPointers) return definition;
   return `${definition}; CREATE TABLE ${name}_pointer
     (id TEXT REFERENCES ${name} ON DELETE CASCADE ON UPDATE CASCADE, place INTEGER)`;
+}
+
+/** The key's column, and after it the table's clause if that has the key. SQLite ignores the default of a rowid. */
+function keyColumnOf(random: SeededRandom, { key, collation, isCollatedInKey }: DrawnTable): [string, ...string[]] {
+  if (key === "autoincrement") return ["id INTEGER PRIMARY KEY AUTOINCREMENT"];
+  if (key === "integer") return [`id INTEGER PRIMARY KEY ${random.pick(["", "DEFAULT 0"])}`];
+  const order = random.pick(["", "", "DESC"]);
+  if (isCollatedInKey) return ["id TEXT", `PRIMARY KEY (id COLLATE ${collation} ${order})`];
+  return [`id TEXT COLLATE ${collation} PRIMARY KEY ${order}`];
+}
+
+function plainIndexOf(random: SeededRandom, { name }: DrawnTable): string {
+  const terms = random.pick(["tag", "tag COLLATE NOCASE DESC", "lower(tag)", "tag, parent"]);
+  const condition = random.pick(["", "", "WHERE n > 20", `WHERE ${name}.words <> 'red'`]);
+  return `CREATE ${random.pick(["UNIQUE", "UNIQUE", ""])} INDEX "${name} by tag" ON ${name} (${terms}) ${condition}`;
 }
 
 function auditOf({ name }: DrawnTable): string[] {

@@ -2,7 +2,7 @@
 
 import type { SeededRandom } from "../../../../lab/random.ts";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
-import { type DrawnSchema, type DrawnTable, isNumbered, keyOf, WORDS } from "./draw-schema.ts";
+import { type DrawnSchema, type DrawnTable, isNumbered, keyOf, respelled, WORDS } from "./draw-schema.ts";
 
 export interface DrawnStatement {
   readonly sql: string;
@@ -10,6 +10,14 @@ export interface DrawnStatement {
   readonly expectRows?: number;
   /** The table to which it may add a row, with that row's key; null: SQLite chooses the key, and the statement returns it. */
   readonly adds?: { readonly table: DrawnTable; readonly key: SqlValue };
+  /** If it leaves out the key's column: the same statement with the key as its only parameter. */
+  readonly sqlWithKey?: string;
+}
+
+/** An insert with the id that SQLite would choose. */
+export function withId(statement: DrawnStatement, id: SqlValue): DrawnStatement {
+  const { sql, sqlWithKey = sql, parameters } = statement;
+  return { ...statement, sql: sqlWithKey, parameters: [id, ...parameters.slice(1)] };
 }
 
 /** Keys from here on belong to another program, and no drawn statement finds their rows. */
@@ -18,8 +26,10 @@ const FOREIGN_KEYS_FROM = 9_000;
 const COMMON_STEPS = ["add", "insert", "insert with key", "delete"] as const;
 const RARE_STEPS = [
   ...(["replace newest", "words", "tag", "parent", "key", "upsert", "replace", "ignore"] as const),
-  ...(["read", "sum", "add to all", "pointer"] as const),
+  ...(["read", "sum", "add to all", "pointer", "defaults", "same key"] as const),
 ];
+/** Collations and affinities take some of these for the same value. */
+const TAGS: readonly SqlValue[] = ["u", "U", "u ", "ü", "Ü", "v", "", "u\0x", "1", "1.0", 1n, 1.5, Buffer.from("u")];
 type StepKind = (typeof COMMON_STEPS | typeof RARE_STEPS)[number];
 
 export class WorkDrawer {
@@ -121,6 +131,8 @@ export class WorkDrawer {
       sum: () => [plain(`SELECT count(*), total(n) FROM ${name} WHERE id BETWEEN ? AND ?`, ...range())],
       "add to all": () => [plain(`UPDATE ${name} SET n = n + 1 WHERE id BETWEEN ? AND ?`, ...range())],
       pointer: () => (table.hasPointers ? this.insertWithPointer(table) : [insert()]),
+      defaults: () => [this.insertDefaults(table)],
+      "same key": () => [this.insert(table, respelled(table, random.pick([newest(), this.newKey(table)])))],
     };
     return steps[random.pick(this.kinds)]();
   }
@@ -129,6 +141,14 @@ export class WorkDrawer {
     const key = this.newKey(table);
     const place = this.random.pick(["last_insert_rowid()", `(SELECT rowid FROM ${table.name} WHERE id = '${key}')`]);
     return [this.insert(table, key), plain(`INSERT INTO ${table.name}_pointer VALUES (?, ${place})`, key)];
+  }
+
+  private insertDefaults(table: DrawnTable): DrawnStatement {
+    const sql = `INSERT INTO ${table.name} (id) VALUES (?)`;
+    const key = this.keyFor(table);
+    if (key !== null) return { sql, parameters: [key], adds: { table, key } };
+    const sqlWithKey = `${sql} RETURNING id`;
+    return { ...plain(`INSERT INTO ${table.name} (n) VALUES (20) RETURNING id`), sqlWithKey, adds: { table, key } };
   }
 
   private update(table: DrawnTable, change: string, value: SqlValue): DrawnStatement {
@@ -151,7 +171,7 @@ export class WorkDrawer {
   /** The key of a row that may exist. */
   private key(table: DrawnTable): bigint | string {
     const near = this.random.pick([table.last, this.newestIn(table)]);
-    return keyOf(table, Math.max(1, near + this.random.pick(this.offsets)));
+    return this.spell(table, Math.max(1, near + this.random.pick(this.offsets)));
   }
 
   /** The key of a row that is probably new. */
@@ -160,7 +180,12 @@ export class WorkDrawer {
   }
 
   private newKey(table: DrawnTable): bigint | string {
-    return keyOf(table, Math.max(table.last, this.newestIn(table)) + this.random.pick([2, 3, 4, 5, 6, 7]));
+    return this.spell(table, Math.max(table.last, this.newestIn(table)) + this.random.pick([2, 3, 4, 5, 6, 7]));
+  }
+
+  private spell(table: DrawnTable, number: number): bigint | string {
+    const key = keyOf(table, number);
+    return this.random.chance(0.3) ? respelled(table, key) : key;
   }
 
   private parentFor({ parent }: DrawnTable): SqlValue {
@@ -168,7 +193,7 @@ export class WorkDrawer {
   }
 
   private tag(): SqlValue {
-    return this.random.chance(0.6) ? null : this.random.pick(["u", "v", "w", "x", "y", "z"]);
+    return this.random.chance(0.6) ? null : this.random.pick(TAGS);
   }
 }
 
@@ -186,6 +211,6 @@ function plain(sql: string, ...parameters: SqlValue[]): DrawnStatement {
 /** The number of a table's newest row among those that drawn statements find. */
 export function newestQuery(table: DrawnTable): string {
   const order = table.key === "clustered" ? "id" : "rowid";
-  return `SELECT CAST(ltrim(id, 'k') AS INTEGER) FROM ${table.name}
+  return `SELECT CAST(ltrim(id, 'kK') AS INTEGER) FROM ${table.name}
     WHERE id < '${keyOf(table, FOREIGN_KEYS_FROM)}' ORDER BY ${order} DESC LIMIT 1`;
 }

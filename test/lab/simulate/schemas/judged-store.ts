@@ -8,7 +8,13 @@ import { JournalStore } from "../../../../lab/testing/store.ts";
 import { openSqliteResource, type SqliteResource } from "../../../../participant/index.ts";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../../../runtime/engine/index.ts";
-import { packWork, unpackResults, type PartAct, type PartScript } from "../../../../runtime/values/index.ts";
+import {
+  packWork,
+  unpackResults,
+  withHeading,
+  type PartAct,
+  type PartScript,
+} from "../../../../runtime/values/index.ts";
 import { runAsPart } from "../../../support/parts.ts";
 import type { DrawnSchema } from "./draw-schema.ts";
 import type { DrawnStatement } from "./draw-work.ts";
@@ -18,12 +24,16 @@ import { type Answered, connect, Replay, type Report, runOn, show } from "./repl
 export const OPENS = "opens";
 export const CLOSES = "closes-";
 
+const PAYLOAD = Uint8Array.of(1);
+
 export interface Surroundings {
   readonly hasParts: boolean;
   /** Whether something that happens now and then happens now. */
   readonly isUnlucky: () => boolean;
   /** The statements behind an item of the simulator's work. */
   readonly statementsOf: (item: string) => readonly DrawnStatement[];
+  /** The idempotency key of the submit that has this item. */
+  readonly keyOf: (item: string) => string | undefined;
   readonly report: Report;
   /** Adds a line to the story of the run. */
   readonly note: (line: string) => void;
@@ -47,6 +57,9 @@ export class JudgedStore extends JournalStore {
   private readonly name: string;
   private readonly around: Surroundings;
   private readonly histories = new Map<TransactionId, Answered[]>();
+  private readonly keys = new Map<TransactionId, string>();
+  /** The idempotency keys of the transactions that have committed here. */
+  private readonly usedKeys = new Set<string>();
   private committing: TransactionId[] = [];
   /**
    * The process has died within a write. The simulator may still flush its earlier entries, and the guards of the turn
@@ -160,10 +173,18 @@ export class JudgedStore extends JournalStore {
     for (const transaction of this.committing.splice(0)) {
       this.around.note(`${this.name} ${transaction} commits`);
       this.commits.set(transaction, (this.commits.get(transaction) ?? 0) + 1);
+      this.useKey(transaction);
       this.replay.commit(transaction, this.histories.get(transaction) ?? []);
       this.histories.delete(transaction);
     }
     this.replay.compare(this.outside);
+  }
+
+  private useKey(transaction: TransactionId): void {
+    const key = this.keys.get(transaction);
+    if (key === undefined) return;
+    if (this.usedKeys.has(key)) this.around.report("keys", `${this.name} has committed ${key} twice`);
+    this.usedKeys.add(key);
   }
 
   private watch(resource: SqliteResource): JudgedResource {
@@ -212,9 +233,12 @@ export class JudgedStore extends JournalStore {
   private execute(resource: SqliteResource, calls: readonly ResourceCall[]): readonly (ResourceAnswer | null)[] {
     const items = calls.map(({ request }) => ("work" in request && request.work !== null ? text(request.work) : ""));
     const statements = items.map((item) => item.split("; ").flatMap(this.around.statementsOf));
-    for (const [at, call] of calls.entries())
+    for (const [at, call] of calls.entries()) {
+      const key = this.around.keyOf(items[at]!.split("; ")[0]!);
+      if (key !== undefined) this.keys.set(call.transaction, key);
       if (!this.requests.has(call.request) && (items[at] === OPENS || items[at]!.startsWith(CLOSES)))
         this.offerPart(call, statements[at]!);
+    }
     const answers = resource.execute(calls.map((call, at) => this.withStatements(call, statements[at]!)));
     if (statements.filter((each) => each.length > 0).length >= 4) this.around.count("crowded turn");
     for (const [at, answer] of answers.entries()) if (answer !== null) this.judge(calls[at]!, statements[at]!, answer);
@@ -251,7 +275,7 @@ export class JudgedStore extends JournalStore {
 
   private withStatements(call: ResourceCall, statements: readonly DrawnStatement[]): ResourceCall {
     if (statements.length === 0 && !this.requests.has(call.request)) return call;
-    const work = packWork(
+    const packed = packWork(
       statements.map(({ sql, parameters, expectRows = null }) => ({
         kind: "sql",
         statement: sql,
@@ -259,6 +283,8 @@ export class JudgedStore extends JournalStore {
         expectRows,
       })),
     );
+    const key = this.keys.get(call.transaction);
+    const work = key === undefined ? packed : withHeading({ kind: "key", caller: "", key, payload: PAYLOAD }, packed);
     const request = this.requests.get(call.request) ?? { ...call.request, work };
     this.requests.set(call.request, request);
     return { ...call, request };
@@ -278,6 +304,13 @@ export class JudgedStore extends JournalStore {
       const call = ofPart ?? unpackResults(answer.result).map((result, at) => ({ statement: statements[at]!, result }));
       this.replay.judgeCall(transaction, earlier, call);
       this.histories.set(transaction, [...earlier, ...call]);
+    } else if ("reason" in answer && answer.reason === "KEY_USED") {
+      if (!this.usedKeys.has(this.keys.get(transaction)!))
+        this.around.report("keys", `${this.name} refuses ${transaction} for a key that no commit has used`);
+    } else if ("reason" in answer && answer.reason === "KEY_IN_PROGRESS") {
+      const key = this.keys.get(transaction);
+      if (![...this.keys].some(([other, its]) => other !== transaction && its === key))
+        this.around.report("keys", `${this.name} lets ${transaction} wait for a key that no other transaction has`);
     } else if ("reason" in answer && !["CONFLICT", "DISK_FULL"].includes(answer.reason)) {
       const isPart = this.partResults.has(request);
       if (!(isPart && this.isLimitOfParts(answer.detail)))
@@ -307,6 +340,8 @@ const FAILURES = {
   "part lost to a write": /^CONFLICT.*after a request had read/,
   "part lost to a migration": /^CONFLICT.*the schema was changed/,
   "part not put back": /could not be put back/,
+  "same key": /^CONSTRAINT.*UNIQUE.*\.id\b/,
+  "used idempotency key": /^KEY_USED/,
   "full disk": /^DISK_FULL/,
   "lost to an outside write": /^CONFLICT.*outside nemcon/,
 };

@@ -6,7 +6,7 @@
 import SqliteDatabase from "better-sqlite3";
 import type { SqlValue } from "../../../../runtime/values/index.ts";
 import { type DrawnSchema, type DrawnTable, isNumbered, WORDS } from "./draw-schema.ts";
-import type { DrawnStatement } from "./draw-work.ts";
+import { type DrawnStatement, withId } from "./draw-work.ts";
 
 export interface Result {
   readonly rowsAffected: number;
@@ -84,7 +84,7 @@ export class Replay {
   /** The statement with the highest automatic id that `judgeId` allows. */
   private withSkippedId(statement: DrawnStatement): DrawnStatement {
     if (statement.adds?.key !== null) return statement;
-    return { ...statement, parameters: statement.parameters.with(0, this.highest.get(statement.adds.table)! + 1n) };
+    return withId(statement, this.highest.get(statement.adds.table)! + 1n);
   }
 
   commit(what: string, statements: readonly Answered[]): void {
@@ -147,7 +147,7 @@ export class Replay {
   /** Runs the statement with the automatic id that it has got. */
   private repeat(what: string, { statement, result }: Answered): void {
     const id = statement.adds?.key === null ? result.rows[0]![0]! : undefined;
-    const pinned = id === undefined ? statement : { ...statement, parameters: statement.parameters.with(0, id) };
+    const pinned = id === undefined ? statement : withId(statement, id);
     const right = runOn(this.plain, pinned);
     // SQLite leaves its count of changes as it was after a statement about savepoints.
     const counts = /^(SAVEPOINT|RELEASE|ROLLBACK)/.test(statement.sql) ? result : right;
@@ -177,7 +177,7 @@ export class Replay {
 /** Hidden rowids may differ, so they are judged by what they lead to. */
 function looksAt({ name, hasPointers, index }: DrawnTable): [rule: string, query: string][] {
   const search = `${name}_search`;
-  const looks: [string, string][] = [["rows", `SELECT * FROM ${name}`]];
+  const looks: [string, string][] = [["rows", `SELECT *, typeof(n), typeof(tag) FROM ${name}`]];
   if (hasPointers)
     looks.push(["rows", `SELECT p.id, t.id FROM ${name}_pointer AS p LEFT JOIN ${name} AS t ON t.rowid = p.place`]);
   if (index === "rtree" || index === "by-key") looks.push(["search indexes", `SELECT * FROM ${search}`]);

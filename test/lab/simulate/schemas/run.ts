@@ -54,6 +54,8 @@ class Run {
   private readonly world: World;
   private readonly sites: readonly Site[];
   private readonly items = new Map<string, readonly DrawnStatement[]>();
+  /** By the first item of a submit's work at a participant. */
+  private readonly keys = new Map<string, string>();
   private readonly outcomes = new Map<TransactionId, string>();
   private readonly hasParts: boolean;
 
@@ -82,6 +84,7 @@ class Run {
       hasParts: this.hasParts,
       isUnlucky: () => this.random.chance(0.3),
       statementsOf: (item) => this.items.get(item) ?? [],
+      keyOf: (item) => this.keys.get(item),
       report: (rule, what) => this.report(rule, what),
       note: (line) => this.story.push(line),
       count: (event) => this.events.push(event),
@@ -132,6 +135,10 @@ class Run {
     const itemsOf = (call: readonly DrawnStatement[]): string[] =>
       this.hasParts && !isSubmit && random.chance(0.7) ? [OPENS, this.itemOf(call, CLOSES)] : [this.itemOf(call)];
     const work = Object.fromEntries(sites.map(({ name }, at) => [name, calls[at]!.flatMap(itemsOf)]));
+    if (isSubmit && random.chance(0.25)) {
+      const key = `order ${Math.floor(this.items.size / 12)}`;
+      for (const [first] of Object.values(work)) this.keys.set(first!, key);
+    }
     const coordinator = random.pick(world.coordinators);
     const thinkMs = random.pick([0, 5, 30]);
     const manner = { thinkMs, isHasty: false, statementMs: 0, isImpatient: false, openMs: 0, isAgain: false };

@@ -2,9 +2,10 @@
  * The shipped SQLite resource under bursts of transactions that often fail, on drawn schemas. Plain SQLite replays the
  * committed ones, and has to give the same results, rows, sequences and search indexes.
  *
- * Keys, constraints, triggers and search indexes are drawn. Transactions crowd around a few rows, and a third of them
- * is meant to fail. Processes crash, disks fill, and other programs write. The replay has the order of the commits and
- * their automatic ids, and must also give the same results for branches that abort later.
+ * Keys, collations, defaults, constraints, triggers and indexes are drawn. Transactions crowd around a few rows, some
+ * share an idempotency key, and a third of them is meant to fail. Processes crash, disks fill, and other programs
+ * write. The replay has the order of the commits and their automatic ids, and must also give the same results for
+ * branches that abort later.
  */
 
 import { expect, test } from "vitest";
@@ -23,6 +24,8 @@ const COVERED = [
   "foreign key",
   "check",
   "expectation",
+  "same key",
+  "used idempotency key",
   "full disk",
   "repeated write",
   "restart in doubt",
