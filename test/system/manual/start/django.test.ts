@@ -1,0 +1,14 @@
+import { test } from "vitest";
+import { StartPage } from "./start-page.ts";
+
+test("the start page for Django commits an order, and aborts another", { timeout: 600_000 }, async () => {
+  const page = await StartPage.open("docs/start/django.md", ["python"], [8000, 8001, 8080]);
+  await page.run("pip install");
+  await page.run("django-admin startproject");
+  await page.save("stock/stock/urls.py");
+  await page.run("NEMCON = ");
+  await page.save("orders/orders/urls.py");
+  await page.start("nemcon coordinator", [8000, 8001, 8080]);
+  await page.expectOutput("curl");
+  await page.expectRows("SELECT");
+});
