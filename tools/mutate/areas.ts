@@ -285,10 +285,8 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   "sqlite-parts": {
-    sources: ["parts/read-out", "parts/values", "parts/turn", "branches/part-calls"].map(
-      (file) => `${resources}/sqlite/${file}.ts`,
-    ),
-    tests: ["rows", "turn"].flatMap((name) => pure(`parts/${name}`, "sqlite")),
+    sources: [`${resources}/sqlite/parts`, `${resources}/sqlite/branches/part-calls.ts`],
+    tests: ["rows", "turn", "computed", "triggers"].flatMap((name) => pure(`parts/${name}`, "sqlite")),
   },
   "sqlite-searches": {
     sources: [

@@ -11,6 +11,7 @@ interface PartsApplication {
   readonly bench: Bench;
   readonly own: Database.Database;
   readonly scripts: Map<number, PartScript>;
+  readonly act: (transaction: number, part: PartAct, mayWait?: boolean) => string;
   readonly open: (transaction: number, mayWait?: boolean, blocksCommit?: boolean) => string;
   readonly handle: (transaction: number, request: string | (() => unknown)) => string;
   readonly close: (transaction: number, rows: string) => string;
@@ -55,5 +56,5 @@ export function application(schema: string, settings: SqliteSettings = {}): Part
     expect(vote(transaction)).toBe("yes");
     expect(bench.commit(id(transaction))).toEqual([{ kind: "applied", outcome: "ok" }]);
   };
-  return { bench, own, scripts, open, handle, close, request, vote, commit };
+  return { bench, own, scripts, act, open, handle, close, request, vote, commit };
 }

@@ -79,3 +79,58 @@ test.each(["INSERT", "UPDATE OF name", "DELETE"])(
     expect(request(1, "INSERT INTO post VALUES (2, 'desk', 0); UPDATE tag SET uses = 1")).toBe("ok");
   },
 );
+
+const REALS = "CREATE TABLE t (id INTEGER PRIMARY KEY, a, b AS (a) STORED)";
+const COMPUTED = /(?<=;row:[^;]*:)[^:;]*(?=;|$)/;
+
+test.each([
+  ["0.5", ",r5.0e-01", "ok"],
+  ["0.5", ",r5.1e-01", "column t.b"],
+  ["2.0", ",i2", "column t.b"],
+  ["NULL", ",r0.0e+00", "column t.b"],
+  ["x'ff'", ",tff", "column t.b"],
+])("a computed %s that the application prints as %s is compared by its value: %s", (value, printed, outcome) => {
+  const { open, handle, close } = application(REALS);
+  open(1);
+  const rows = handle(1, `INSERT INTO t (a) VALUES (${value})`);
+  expect(rows).toMatch(COMPUTED);
+  expect(close(1, rows.replace(COMPUTED, printed))).toContain(outcome);
+});
+
+const NAMES = `CREATE TABLE t (id INTEGER PRIMARY KEY, name, code, uses); CREATE INDEX by_name ON t (name COLLATE NOCASE, id);
+  CREATE INDEX by_code ON t (code COLLATE RTRIM); CREATE TABLE k (name COLLATE NOCASE PRIMARY KEY, uses) WITHOUT ROWID;
+  INSERT INTO t VALUES (1, 'Öl', 'x', 0), (2, 'Tea', 'ü', 0); INSERT INTO k VALUES ('Öl', 0), ('Tea', 0)`;
+/** better-sqlite3 can't replace a collation, so these change the sample that the request has read out. */
+const REPLACED = {
+  "beyond ASCII": (rows: string, name: string) => rows.replaceAll(new RegExp(`(collation:${name}:\\d+:)`, "g"), "$&1"),
+  "also in ASCII": (rows: string, name: string) => rows.replaceAll(`collation:${name}:`, "$&1"),
+};
+
+test.each<[string, keyof typeof REPLACED, string, string]>([
+  ["NOCASE", "beyond ASCII", "INSERT INTO t (name) VALUES ('Ä')", "the collation NOCASE of the index by_name"],
+  ["NOCASE", "beyond ASCII", "DELETE FROM t WHERE id = 1", "by_name"],
+  ["NOCASE", "beyond ASCII", "UPDATE k SET uses = 1", "the collation NOCASE"],
+  ["NOCASE", "beyond ASCII", "UPDATE k SET uses = 1 WHERE name = 'Tea'", "ok"],
+  ["NOCASE", "beyond ASCII", "INSERT INTO t (name, code) VALUES ('Jam', 'ü')", "ok"],
+  ["NOCASE", "beyond ASCII", "UPDATE t SET uses = 1", "ok"],
+  ["NOCASE", "also in ASCII", "INSERT INTO t (name) VALUES ('Jam')", "by_name"],
+  ["NOCASE", "also in ASCII", "INSERT INTO t (name) VALUES (1)", "ok"],
+  ["RTRIM", "also in ASCII", "UPDATE t SET code = 'y'", "the collation RTRIM of the index by_code"],
+  ["RTRIM", "also in ASCII", "UPDATE t SET name = 'y'; UPDATE k SET uses = 1", "ok"],
+])("if the application's %s differs %s, %s ends with: %s", (name, how, statement, outcome) => {
+  const { open, handle, close } = application(NAMES);
+  open(1);
+  const rows = handle(1, statement);
+  expect(rows).toContain(`collation:${name}:`);
+  expect(close(1, REPLACED[how](rows, name))).toContain(outcome);
+});
+
+test.each([
+  ["name LIKE 'a%'", true],
+  ["name GLOB 'a*'", true],
+  ["key = 'a'", true],
+  ["NOT (uses > 1) OR (uses < 0)", false],
+])("an index with the condition %s gets a warning: %s", (condition, isAtRisk) => {
+  const { bench } = application(`${VIRTUAL}; CREATE INDEX i ON tag (uses) WHERE ${condition}`);
+  expect(partWarnings(bench.file)).toEqual(isAtRisk ? [expect.stringContaining("the index i")] : []);
+});

@@ -182,7 +182,7 @@ test.for(KEYS)("a handler can't commit, and a connection without foreign keys ca
 test.each<[string, (rows: string) => string, string]>([
   ["without the file's secret", (rows) => rows.replace("secret:", "secret:0"), "not read from this participant's file"],
   ["of another request", (rows) => rows.replace("start:", "start:0"), "ended its part"],
-  ...["row:7:0:,i1", "row:0:0:", "row:0:0:,i1:,i1", "row:0:0:,x", "row:0:0:,t1", "index:0:"].map(
+  ...["row:7:0:,i1", "row:0:0:", "row:0:0:,i1:,i1", "row:0:0:,x", "row:0:0:,t1", "index:0:", "collation:OWN:0:0"].map(
     (line): [string, (rows: string) => string, string] => [
       `with the line ${line}`,
       (rows) => `${rows};${line}`,

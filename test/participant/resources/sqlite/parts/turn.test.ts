@@ -1,8 +1,12 @@
 /** Parts beside other branches, other writers, migrations and restarts. */
 
-import { expect, test } from "vitest";
+import { realpathSync } from "node:fs";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { removeGuards } from "../../../../../participant/index.ts";
 import { dropOwnSchema } from "../../../../../runtime/journal/index.ts";
+import type { ResourceCall, ResourceHost } from "../../../../../runtime/engine/index.ts";
+import { packWork } from "../../../../../runtime/values/index.ts";
+import { WriteClaim } from "../../../../../runtime/write-turns/index.ts";
 import { type Bench, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { application } from "./application.ts";
 
@@ -241,3 +245,60 @@ test.each([
     return expect(outcome).resolves.toBe(mayLack);
   },
 );
+
+test.each(["INSERT INTO t (u) VALUES (1)", "ALTER TABLE t ADD COLUMN v CHECK (u <> 1)"])(
+  "%s is a conflict, and no broken constraint, if it commits while the participant reads a part's rows",
+  (write) => {
+    const { bench, act, open, handle } = application(SCHEMA);
+    open(1);
+    const rows = handle(1, "INSERT INTO t (id, u) VALUES (7, 1)");
+    const closing = {
+      kind: "close",
+      get rows() {
+        bench.outside(write);
+        return rows;
+      },
+    } as const;
+    expect(act(1, closing)).toEqual(CONFLICT);
+  },
+);
+
+test("a part that writes no row is not tried out, so it needs no write lock", () => {
+  const { own, open, handle, close } = application(SCHEMA);
+  open(1);
+  const rows = handle(1, "SELECT * FROM t");
+  own.exec("BEGIN IMMEDIATE");
+  expect(close(1, rows)).toBe("ok");
+});
+
+test("a writer that has claimed its turn comes before a new part, and not between the requests of one", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { bench, scripts, request, commit } = application(SCHEMA);
+  bench.resource.attach({ ready: (_transaction) => undefined } as ResourceHost);
+  request(1, INSERT);
+  new WriteClaim(realpathSync(bench.file), "application").extend(100);
+  expect(request(1, "SELECT 1")).toBe("ok");
+  bench.abort(id(1));
+  new WriteClaim(realpathSync(bench.file), "application").extend(100);
+  const call = { transaction: id(2), began: 2, mayWait: true, request: { act: "work", item: 1, work: packWork([]) } };
+  bench.resolve = (work) => ({ ...work, part: { kind: "open", onOpened: (script) => void scripts.set(2, script) } });
+  expect([bench.resource.execute([call as ResourceCall]), scripts.has(2)]).toEqual([[expect.anything()], false]);
+  vi.advanceTimersByTime(1_000);
+  expect(request(2, INSERT)).toBe("ok");
+  commit(2);
+});
+
+test("a part that draws no id commits beside a branch that has drawn one", () => {
+  const { bench, request, commit } = application(`${SCHEMA}; ${INSERT}`);
+  bench.prepare(id(1), sql(INSERT, "DELETE FROM t WHERE id = 2"));
+  expect(request(2, PLAIN)).toBe("ok");
+  commit(2);
+});
+
+test("unless its library blocks a COMMIT, a connection needs foreign keys", () => {
+  const { own, scripts, act, handle } = application(SCHEMA, { foreignKeys: "off" });
+  own.pragma("foreign_keys = OFF");
+  act(1, { kind: "open", onOpened: (script) => void scripts.set(1, script) });
+  expect(() => handle(1, INSERT)).toThrow("foreign_keys");
+});
