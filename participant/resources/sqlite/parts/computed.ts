@@ -76,14 +76,18 @@ function isAtRisk(table: Table, index: UniqueIndex): boolean {
   return index.columns.some((at) => table.columns[at]?.generated ?? true) || hasComputedCondition(table, index);
 }
 
+/** Versions of SQLite differ in other operators, as in the text that `||` makes of a real. */
+const COMPARING_SYMBOLS = ["=", "==", "!=", "<>", "<", "<=", ">", ">=", "(", ")", ","];
+
 function hasComputedCondition({ columns }: Table, { condition, inputs }: UniqueIndex): boolean {
   const tokens = tokensOf(condition);
-  const isCall = tokens.some(
+  const computes = tokens.some(
     (token, at) =>
-      isWord(token, "LIKE", "GLOB") ||
+      isWord(token, "LIKE", "GLOB", "REGEXP", "MATCH") ||
+      (token.kind === "symbol" && !COMPARING_SYMBOLS.includes(token.value)) ||
       (isSymbol(tokens[at + 1], "(") && nameOf(token) !== null && !isWord(token, "AND", "OR", "NOT", "IN")),
   );
-  return isCall || (condition !== "1" && inputs.some((at) => columns[at]?.generated));
+  return computes || (condition !== "1" && inputs.some((at) => columns[at]?.generated));
 }
 
 /** Whether the commit writes the row, and with it the entry of this index. */

@@ -129,6 +129,10 @@ test.each([
   ["name LIKE 'a%'", true],
   ["name GLOB 'a*'", true],
   ["key = 'a'", true],
+  ["name ->> 'a' = 'b'", true],
+  ["uses || '' = '0.3'", true],
+  ["uses * 1.19 > 1", true],
+  ["uses <> 1 AND uses <= 9 AND uses >= 0 AND uses != 2 AND uses == 3 AND uses = 3", false],
   ["NOT (uses > 1) OR (uses < 0)", false],
 ])("an index with the condition %s gets a warning: %s", (condition, isAtRisk) => {
   const { bench } = application(`${VIRTUAL}; CREATE INDEX i ON tag (uses) WHERE ${condition}`);
