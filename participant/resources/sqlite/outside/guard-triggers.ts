@@ -338,10 +338,13 @@ function isHeld(space: string, parts: readonly Part[], same: (held: string, part
       ? []
       : more.length === 0
         ? [same("k.value", first)]
-        : [
-            `k.type = 'array' AND ${parts.map((part, at) => same(`json_extract(k.value, '$[${at}]')`, part)).join(" AND ")}`,
-          ];
+        : [`k.type = 'array' AND ${parts.map((part, at) => same(memberOf(at), part)).join(" AND ")}`];
   return `EXISTS (SELECT 1 FROM nemcon_held AS h, json_each(h.keys) AS k WHERE h.space = ${quoteText(space)} AND (${["k.type = 'true'", ...equal].join(" OR ")}))`;
+}
+
+/** Before 3.42, SQLite refuses json_extract in a trigger of a connection with `trusted_schema` off. */
+function memberOf(at: number): string {
+  return `(SELECT m.value FROM json_each(k.value) AS m WHERE m.key = ${at})`;
 }
 
 /** Both are as the column stores them, so no type is converted; JSON has blobs as text. */
