@@ -41,6 +41,7 @@ export class PartCapture {
     this.tables = all.filter(hasKey);
     this.indexes = indexes;
     const [why] = [
+      ...schema.ambiguous.values(),
       ...all.flatMap(whyUnnoticed),
       ...unwatched.map((name) => `Writes to the virtual table ${name} can't be noticed.`),
     ];

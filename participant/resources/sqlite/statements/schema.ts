@@ -123,6 +123,8 @@ export interface Schema {
   readonly indexTriggers: readonly string[];
   /** Views and their triggers: what a statement reaches that names one. */
   readonly views: ReadonlyMap<string, readonly Token[]>;
+  /** By id, why two tables or views can't be told apart. `tables` has only one of them, and refuses it. */
+  readonly ambiguous: ReadonlyMap<string, string>;
 }
 
 /** A row of `sqlite_schema`. */
@@ -225,6 +227,7 @@ export function readSchema(db: Database.Database, hasForeignKeys = true): Schema
     .filter(({ type, name }) => type === "trigger" && !isGuard(name))
     .map(({ name, tbl_name, sql }) => parseTrigger(name, tbl_name, sql ?? ""));
   const byTable = Map.groupBy(entries, ({ tbl_name }) => tbl_name.toLowerCase());
+  const ambiguous = ambiguousAmong(listed.map(({ name }) => name));
   const bare = new Map<string, Table>();
   const virtualTables = new Set<string>();
   for (const { name, type, wr, strict } of listed) {
@@ -233,7 +236,9 @@ export function readSchema(db: Database.Database, hasForeignKeys = true): Schema
     if (type !== "table" || extensions.some((each) => mayStoreIn(each, id))) virtualTables.add(id);
     else {
       const declared = { own: byTable.get(id) ?? [], triggers: triggers.filter(({ table }) => table === id), virtual };
-      const table = readTable(db, name, wr === 1, strict === 1, declared);
+      const read = readTable(db, name, wr === 1, strict === 1, declared);
+      const [ofColumns = read.refusal] = ambiguousAmong(read.columns.map((column) => column.name)).values();
+      const table = { ...read, refusal: ambiguous.get(id) ?? ofColumns };
       bare.set(id, hasForeignKeys ? table : { ...table, foreignKeys: [] });
     }
   }
@@ -245,6 +250,7 @@ export function readSchema(db: Database.Database, hasForeignKeys = true): Schema
     roots,
     hasSequences: entries.some(({ name }) => name === "sqlite_sequence"),
     virtualTables,
+    ambiguous,
     triggers: new Map(triggers.map((trigger) => [trigger.name, trigger])),
     indexTriggers: [...bare.values()].flatMap(({ indexing }) => indexing?.triggers.map(({ name }) => name) ?? []),
     views: new Map(
@@ -258,6 +264,17 @@ export function readSchema(db: Database.Database, hasForeignKeys = true): Schema
         ]),
     ),
   };
+}
+
+/** SQLite folds only the ASCII letters of a name. Stored ids fold all letters, so two names may have one id. */
+function ambiguousAmong(names: readonly string[]): Map<string, string> {
+  const twins = [...Map.groupBy(names, (name) => name.toLowerCase())].filter(([, same]) => same.length > 1);
+  return new Map(
+    twins.map(([id, same]) => [
+      id,
+      `The names ${same.toSorted().join(" and ")} differ only in their case, so nemcon can't tell them apart. Rename one.`,
+    ]),
+  );
 }
 
 /** What `sqlite_schema` says about a table. */

@@ -164,6 +164,7 @@ test.each([
   [`${T} CREATE TRIGGER g AFTER INSERT ON t BEGIN SELECT RAISE(IGNORE); END`, "AFTER trigger g"],
   ["CREATE VIRTUAL TABLE g USING geopoly()", "virtual table g"],
   ["CREATE TABLE t (rowid, oid, _rowid_)", "hide all three names"],
+  ["CREATE TABLE Ä (v); CREATE TABLE ä (v)", "Ä and ä differ only in their case"],
 ])("a file in which a write could go unnoticed takes no part: %s", (schema, why) => {
   const { bench, open } = application(schema);
   expect([open(1), ...partWarnings(bench.file)]).toEqual(Array(2).fill(expect.stringContaining(why)));

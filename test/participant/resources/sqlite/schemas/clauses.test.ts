@@ -112,3 +112,22 @@ test("a read of a row whose key is not UTF-8 notices an outside write to it", ()
   bench.outside("UPDATE t SET more = 1 WHERE n = 1");
   expect(voteOf(bench.prepare(id(1), null))).toBe("CONFLICT");
 });
+
+test.each([
+  ["CREATE TABLE Ä (v); CREATE TABLE ä (v)", "INSERT INTO Ä VALUES (1)"],
+  ["CREATE TABLE Ä (v); CREATE TABLE ä (v)", "INSERT INTO ä VALUES (1)"],
+  ["CREATE TABLE t (Ä, ä)", "INSERT INTO t (ä) VALUES (1)"],
+  [
+    "CREATE TABLE Ä (v); CREATE TABLE ä (v); CREATE TABLE t (v); CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO Ä VALUES (1); END",
+    "INSERT INTO t VALUES (1)",
+  ],
+])("names that only SQLite tells apart are refused: %s; %s", (schema, statement) => {
+  expect(describeAnswer(openBench(schema).prepare(id(1), sql(statement)))).toContain("Ä and ä differ only");
+});
+
+test("a write to a view does not reach the table whose name differs only in its case", () => {
+  const bench = openBench(`CREATE TABLE ä (v); CREATE TABLE t (v); CREATE VIEW Ä AS SELECT v FROM t;
+    CREATE TRIGGER g INSTEAD OF INSERT ON Ä BEGIN INSERT INTO t VALUES (1); END`);
+  bench.run(id(1), sql("INSERT INTO Ä VALUES (1)"));
+  expect([bench.rows("SELECT * FROM t"), bench.rows("SELECT * FROM ä")]).toEqual([[[1n]], []]);
+});
