@@ -19,10 +19,11 @@ import { headerOf, headersForApplication, MAX_HEADER_BYTES, NO_TRANSACTION } fro
 import { HeldBodies, send, type HeldRequest } from "./held.ts";
 import { finalAnswerTo, WITHOUT_TICKET } from "./hops.ts";
 import { answerJoined } from "./joined.ts";
+import { libraryLog } from "./libraries.ts";
 import type { ProxyOptions } from "./options.ts";
 import { AtomicRoutes } from "./routes.ts";
 import { Runs } from "./runs.ts";
-import { Upstream, type OnUnanswered } from "./upstream.ts";
+import { Upstream, type OnUnanswered, type UpstreamOptions } from "./upstream.ts";
 
 export interface ProxyHost {
   readonly participant: string;
@@ -72,10 +73,14 @@ export class ApplicationProxy {
     this.host = host;
     const onUnanswered: OnUnanswered = (request, { message }) =>
       this.noteFailure(request, { reason: "RESOURCE_FAILED", detail: message });
-    const upstream = { maxBytes: options.maxBytes, onUnanswered };
+    const upstreamOf = (name: string): UpstreamOptions => ({
+      maxBytes: options.maxBytes,
+      onUnanswered,
+      onLibrary: libraryLog(log, name),
+    });
     const cookieFor = (request: IncomingMessage, answer: IncomingMessage): string | null =>
       this.atomic.owners.cookieFor(request, answer);
-    this.application = new Upstream(options.application, { ...upstream, cookieFor });
+    this.application = new Upstream(options.application, { ...upstreamOf(participant), cookieFor });
     this.watch = new ApplicationWatch(options.application);
     this.routes = new AtomicRoutes(options.atomic, options.exceptions);
     this.bodies = new HeldBodies(options);
@@ -85,7 +90,8 @@ export class ApplicationProxy {
     this.front = this.serverFor((request, response) => this.serve(request, response));
     this.front.on("upgrade", (request, socket, head) => this.upgrade(request, socket, head));
     this.callees = options.callees.map((callee) => {
-      const calls = new Calls(callee.participant, new Upstream(callee.origin, upstream), runs, options, log);
+      const upstream = new Upstream(callee.origin, upstreamOf(callee.participant));
+      const calls = new Calls(callee.participant, upstream, runs, options, log);
       return { port: callee.port, calls, server: this.serverFor((call, response) => calls.serve(call, response)) };
     });
   }

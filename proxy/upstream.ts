@@ -17,6 +17,7 @@ import {
   type RawHeaders,
 } from "./headers.ts";
 import { send, type Answer, type HeldRequest } from "./held.ts";
+import { LIBRARY_HEADER } from "./libraries.ts";
 
 /** An idle connection is closed before common servers close it, which they do after two seconds or more. */
 const IDLE_MS = 1_000;
@@ -32,6 +33,8 @@ export interface UpstreamOptions {
   /** The longest body of a held response. */
   readonly maxBytes: number;
   readonly onUnanswered: OnUnanswered;
+  /** Hears the header Nemcon-Library of a held response. */
+  readonly onLibrary: (library: string) => void;
   /** @returns a further cookie for a response; null: none */
   readonly cookieFor?: (request: IncomingMessage, answer: IncomingMessage) => string | null;
 }
@@ -147,6 +150,8 @@ export class Upstream {
       onward.on("response", (answer) => {
         // Bytes after a whole response, such as the body that some servers give a 204, only end the connection.
         onward.off("error", onError).on("error", (error) => answer.complete || fail(error));
+        const library = headerOf(answer, LIBRARY_HEADER);
+        if (library !== undefined) this.options.onLibrary(library);
         const chunks: Buffer[] = [];
         let bytes = 0;
         answer

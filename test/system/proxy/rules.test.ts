@@ -78,7 +78,7 @@ beforeAll(async () => {
   sidecar = group.add(places.shop, {
     database: fileOf("shop"),
     callees: { stock: places.stock.front, bank: places.bank.application },
-    args,
+    args: [...args, "--log-level", "info"],
     env,
   });
   group.add(places.stock, { database: fileOf("stock"), callees: { bank: places.bank.application }, args });
@@ -773,4 +773,18 @@ test("a stop takes no new connection, and lets a request in flight call and comm
   expect(await result(response)).toEqual([201, EVERYWHERE]);
   await stopped;
   expect((await sidecar.running?.finished)?.code).toBe(0);
+});
+
+test("the log names each service's library once, and the client does not see it", async () => {
+  const joinedWith = (library: string) => ({ status: 200, headers: { "Nemcon-Library": library } });
+  shop.handler = async ({ call }) => (await call("bank"), joinedWith("nemcon-rails/1.2.3"));
+  bank.handler = () => joinedWith("nemcon/laravel/4.5.6");
+  const responses = [await post(), await post()];
+  expect(responses.map(({ status, headers }) => [status, headers.get("Nemcon-Library")])).toEqual([
+    [200, null],
+    [200, null],
+  ]);
+  await expect
+    .poll(() => sidecar.said.match(/\w+ joins with [^"]+/g))
+    .toEqual(["bank joins with nemcon/laravel/4.5.6", "shop joins with nemcon-rails/1.2.3"]);
 });
