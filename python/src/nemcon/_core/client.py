@@ -6,15 +6,16 @@ import copy
 import json
 import os
 import random
+import ssl
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
-from http.client import HTTPException
+from http.client import HTTPException, HTTPResponse, HTTPSConnection
 from io import BytesIO
 from typing import Any, TypeVar, cast
-from urllib.error import HTTPError
+from urllib.error import HTTPError, URLError
 from urllib.parse import quote, urlsplit
 from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, UnknownHandler
 
@@ -32,6 +33,7 @@ from .._errors import (
 from .._gate.progress import CALL_HEADER, Progress
 from .admission import Admission, running
 from .context import client_attempt, current_request
+from .credentials import tls_context, token_headers
 from .lazy import finished
 from .messages import message_operation
 from .runs import FailedRuns
@@ -52,9 +54,15 @@ SHARED_RERUN = (
     'To save the first run, give transact the option shared=["{0}"] (docs/use/calls.md#flows).'
 )
 
+
+class _HttpsHandler(HTTPSHandler):
+    def https_open(self, req: Request) -> HTTPResponse:
+        return self.do_open(HTTPSConnection, req, context=tls_context())
+
+
 # It follows no redirect and uses no proxy: either would take a ticket to another host.
 _opener = OpenerDirector()
-for _handler in (HTTPHandler(), HTTPSHandler(), UnknownHandler()):
+for _handler in (HTTPHandler(), _HttpsHandler(), UnknownHandler()):
     _opener.add_handler(_handler)
 
 # The branch of the `join` block around the running code. A scope with the same ticket must not join again.
@@ -119,12 +127,14 @@ class _Api:
         return self._answer_to(Request(f"{self.url}/v1/{path}"))
 
     def _answer_to(self, request: Request) -> dict[str, Any]:
+        for name, value in token_headers(self.url).items():
+            request.add_header(name, value)
         try:
             response, text = self.exchange(request)
             answer: dict[str, Any] = json.loads(text)
         except (OSError, HTTPException, ValueError) as error:
             self.left_s()
-            raise NemconError("COORDINATOR_UNREACHABLE", f"{self.url} gave no answer.", retryable=True) from error
+            raise NemconError("COORDINATOR_UNREACHABLE", self._no_answer(error), retryable=True) from error
         reason, detail = answer.get("reason", "INTERNAL"), answer.get("detail", "")
         if reason == "KEY_IN_PROGRESS":
             raise OutcomeUnknown(reason, detail)
@@ -139,6 +149,15 @@ class _Api:
         if answer.get("outcome") == "aborted":
             raise TransactionAborted(reason, detail, reason in REPEATED_ABORTS)
         return answer
+
+    def _no_answer(self, error: Exception) -> str:
+        cause = error.reason if isinstance(error, URLError) else error
+        if not self.url.startswith("https://") or not isinstance(cause, (ssl.SSLError, ConnectionResetError)):
+            return f"{self.url} gave no answer."
+        return (
+            f"{self.url} gave no answer over TLS: {cause}. Check NEMCON_TLS_AUTHORITY, "
+            "and NEMCON_TLS_CERTIFICATE with NEMCON_TLS_KEY or else NEMCON_CALLER_TOKEN."
+        )
 
 
 class Transaction:
