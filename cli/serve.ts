@@ -151,8 +151,13 @@ export function configFrom<R extends Role>(
   role: R,
   usual: Readonly<Record<string, string>> = {},
 ): Configs[R] {
+  return loadConfig(role, allSourcesOf(command, role, usual));
+}
+
+/** What the file, the environment and the flags of `withConfigOptions` say. */
+export function allSourcesOf(command: Command, role: Role, usual: Readonly<Record<string, string>>): Sources {
   const { config: file = null } = command.opts<OwnOptions>();
-  return loadConfig(role, { ...sourcesOf(command, keysOf(role)), file, usual });
+  return { ...sourcesOf(command, keysOf(role)), file, usual };
 }
 
 /** What the environment and the flags of `withKeyOptions` say. */

@@ -12,6 +12,7 @@ import {
   type OperatedNode,
 } from "../runtime/operator/index.ts";
 import {
+  checkLocalListen,
   prepareNode,
   serveNode,
   serveReplica,
@@ -44,7 +45,6 @@ import { ReadRequests } from "./reads.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import type { OperationFunction } from "./operations/operation-functions.ts";
 import { journalOf, openResource, parameterNamesFor, type OpenResource } from "./open-resource.ts";
-import { hostOf, isLoopback } from "../runtime/net/index.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
 import type { OfferedParticipant } from "./offered.ts";
 import { openOutbox } from "./outbox/index.ts";
@@ -86,11 +86,7 @@ export async function serveWithLocalServices(
   localServices: readonly ServedService[],
 ): Promise<RunningParticipant> {
   const { isBesideApplication = false, localListen } = options;
-  if (localListen !== undefined && !isLoopback(hostOf(localListen)))
-    throw new NemconError(
-      "ADDRESS_NOT_LOOPBACK",
-      `${localListen} can be reached from other machines, and whoever connects there acts as this participant. Use 127.0.0.1 or [::1].`,
-    );
+  if (localListen !== undefined) checkLocalListen(localListen);
   const prepared = prepareParticipant(input, options);
   const port = { isBesideApplication, localListen, localServices, proxy: options.proxy };
   const { node, journal } = prepared.replication.config;

@@ -3,10 +3,11 @@
 import { parse } from "node:path";
 import type { Command } from "commander";
 import { isUrl, splitAddress } from "../../runtime/values/index.ts";
+import { hasDatabase, loadSidecarConfig, type ParticipantConfig } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { proxyDefaults, readProxy, type ProxyFlags } from "../../proxy/options.ts";
 import { bytes, milliseconds, requestsAtOnce } from "../arguments.ts";
-import { configFrom, withConfigOptions } from "../serve.ts";
+import { allSourcesOf, configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { readSubscriptions } from "../sidecar/subscription.ts";
 
@@ -21,10 +22,17 @@ const usual = { listen: "127.0.0.1:0", coordinators: "127.0.0.1:7410" };
 
 const repeated = (text: string, earlier: readonly string[] | undefined): string[] => [...(earlier ?? []), text];
 
+/** The default name is that of the database, which a flag, a variable or the file may give. */
+function participantOf(command: Command): ParticipantConfig {
+  const { database } = configFrom(command, "participant", { ...usual, node: "sidecar" });
+  const node = parse(isUrl(database) ? (splitAddress(database)?.database ?? "") : database).name;
+  return configFrom(command, "participant", { ...usual, node });
+}
+
 export function define(command: Command, shell: Shell): void {
   command
     .description(
-      "Runs an application, and beside it a participant on its database. The application sends transactions to $NEMCON_URL over HTTP, and its own participant is $NEMCON_PARTICIPANT. The sidecar exits when the application exits, with the same exit code.",
+      "Runs an application, and beside it a participant on its database. The application sends transactions to $NEMCON_URL over HTTP, and its own participant is $NEMCON_PARTICIPANT. The sidecar exits when the application exits, with the same exit code. Without --database it keeps no state, and --node names a participant that nemcon serve runs.",
     )
     .argument("[command...]", "the application, after --")
     .option(
@@ -92,12 +100,11 @@ export function define(command: Command, shell: Shell): void {
       throw usage(
         "Give a command, such as nemcon sidecar --database app.db -- python app.py, or --local 127.0.0.1:7400 for an application that runs by itself.",
       );
-    // The default name is that of the database, which a flag, a variable or the file may give.
-    const { database } = configFrom(command, "participant", { ...usual, node: "sidecar" });
-    const node = parse(isUrl(database) ? (splitAddress(database)?.database ?? "") : database).name;
-    const config = configFrom(command, "participant", { ...usual, node });
+    const sources = allSourcesOf(command, "participant", usual);
+    const served = hasDatabase(sources) ? participantOf(command) : null;
+    const config = served ?? loadSidecarConfig(sources, (text) => shell.output.note(text));
     const { runBeside } = await import("../sidecar/run.ts");
-    await runBeside(shell, config, { command: words, localListen: local, subscribed, atOnce, proxied });
+    await runBeside(shell, config, { served, command: words, localListen: local, subscribed, atOnce, proxied });
   });
   withExamples(command, [
     ["nemcon sidecar --database app.db -- python app.py", "an application in any language, beside nemcon dev"],
@@ -112,6 +119,10 @@ export function define(command: Command, shell: Shell): void {
     [
       "nemcon sidecar --database app.db --parts allowed --proxy 127.0.0.1:8080=127.0.0.1:3000 --atomic /orders --call 7501=stock@http://127.0.0.1:3001 -- bin/rails server",
       "a write below /orders commits together with its calls to the stock service",
+    ],
+    [
+      "nemcon sidecar --node orders --coordinators 127.0.0.1:7410,127.0.0.1:7411 --proxy 127.0.0.1:8080=127.0.0.1:3000 --atomic /orders -- bin/rails server",
+      "without a database of its own, in front of nemcon serve",
     ],
     ["nemcon sidecar --database app.db --local 127.0.0.1:7400", "for an application in another container of its pod"],
     [`nemcon sidecar --database app.db -- sh -c 'curl --silent $NEMCON_URL/readyz'`, "what an application sees"],

@@ -24,4 +24,5 @@ export {
 } from "./roles.ts";
 export { readGroup, parseNodeAddress, type NodeAddress } from "./kinds.ts";
 export type { LogLevel } from "./shared.ts";
+export { hasDatabase, loadSidecarConfig, type SidecarConfig } from "./sidecar.ts";
 export { yamlContentOf } from "./yaml.ts";

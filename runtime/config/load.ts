@@ -120,16 +120,26 @@ export function refuse(what: string, faults: readonly ConfigFault[]): never {
   );
 }
 
+function layersOf(keys: readonly Key[], sources: Sources): Layer[] {
+  const { file, environment, flags, usual = {} } = sources;
+  const inFile = file === null ? none : withPathFrom(file, readConfigFile(file, keys, environment));
+  const named = [...inFile.values.values()].flatMap(({ written }) => variablesIn(written)).concat(sources.named ?? []);
+  return [readFlags(usual, keys), inFile, readEnvironment(environment, keys, named), readFlags(flags, keys)];
+}
+
+/** The values that the sources have, not yet checked. @throws CONFIG_UNREADABLE */
+export function givenValues(keys: readonly Key[], sources: Sources): ReadonlyMap<string, ConfigValue> {
+  return new Map(layersOf(keys, sources).flatMap((layer) => [...layer.values]));
+}
+
 /**
  * Reads, checks and completes a role's configuration.
  * @throws CONFIG_UNREADABLE, CONFIG_INVALID (with every fault and its place), FAULTS_NOT_ALLOWED, ADDRESS_NOT_LOOPBACK
  */
 export function loadConfig<R extends Role>(role: R, sources: Sources): Configs[R] {
-  const { file, environment, flags, usual = {}, faults = noFaults } = sources;
+  const { file, faults = noFaults } = sources;
   const keys = keysOf(role);
-  const inFile = file === null ? none : withPathFrom(file, readConfigFile(file, keys, environment));
-  const named = [...inFile.values.values()].flatMap(({ written }) => variablesIn(written)).concat(sources.named ?? []);
-  const layers = [readFlags(usual, keys), inFile, readEnvironment(environment, keys, named), readFlags(flags, keys)];
+  const layers = layersOf(keys, sources);
   const values = new Map(layers.flatMap((layer) => [...layer.values]));
   const isReplica = role === "coordinator" && Boolean(values.get("journal")?.value);
   const parsed = schemas[role].safeParse({ ...(isReplica && REPLICA), ...treeOf(values) });

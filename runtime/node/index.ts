@@ -1,6 +1,8 @@
 /** Public API: what servers of all roles share. */
 
 export { authorizationFor, Callers, readCallers, type OperationGroup } from "./callers.ts";
+export type { WatchedProxy } from "./listening.ts";
+export { processMetrics } from "./metrics.ts";
 export {
   prepareNode,
   type MeasuredHttpHost,
@@ -13,7 +15,14 @@ export {
 } from "./node.ts";
 export type { NodeFile } from "./opening.ts";
 export { loggedObserver } from "./peering.ts";
-export { serveNode, serveNodes, type PortOptions, type RunningNode, type RunningPort } from "./port.ts";
+export {
+  checkLocalListen,
+  serveNode,
+  serveNodes,
+  type PortOptions,
+  type RunningNode,
+  type RunningPort,
+} from "./port.ts";
 export type { PresentNode, ReplicableNode } from "./replica.ts";
 export { serveReplica } from "./replica-port.ts";
 export type { ReplicaReach } from "../shared-journal/index.ts";

@@ -3,7 +3,7 @@
 import { assert } from "../../protocols/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { checkAddressIsFree } from "../port/index.ts";
-import { securityOf } from "../net/index.ts";
+import { hostOf, isLoopback, securityOf } from "../net/index.ts";
 import { joinServices, type ServedService } from "../grpc/index.ts";
 import { listen, type WatchedProxy } from "./listening.ts";
 import type { NodeParts, OpenedNode, PreparedNode } from "./node.ts";
@@ -19,6 +19,15 @@ export interface PortOptions {
   readonly proxy?: WatchedProxy | undefined;
   /** `host:port` where others reach it, if that is not where it listens. */
   readonly address?: string;
+}
+
+/** @throws NemconError ADDRESS_NOT_LOOPBACK, ADDRESS_INVALID */
+export function checkLocalListen(address: string): void {
+  if (isLoopback(hostOf(address))) return;
+  throw new NemconError(
+    "ADDRESS_NOT_LOOPBACK",
+    `${address} can be reached from other machines, and whoever connects there acts as this participant. Use 127.0.0.1 or [::1].`,
+  );
 }
 
 /** A process that serves. */

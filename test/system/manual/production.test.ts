@@ -22,7 +22,8 @@ test.skipIf(!hasManyLoopbacks)(
     for (const server of [standby, postgres]) await restartWith(server, setting, value);
     const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
     const terminal = new Terminal();
-    const [stockPort, prometheusPort] = await freePorts(2);
+    const [stockPort, prometheusPort, proxyPort] = await freePorts(3);
+    terminal.replaced.set("127.0.0.1:8080", `127.0.0.1:${proxyPort}`);
     terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${stockPort}`).set("listen(3000", `listen(${stockPort}`);
     const order = (id: string) => terminal.until(`PG=postgres://orders@$DB node order.mts ${id} 1`, "committed\n");
     const stop = (signal: string, pids: string) => terminal.run(`kill -${signal} ${pids}; wait ${pids} || true`);
@@ -59,6 +60,10 @@ test.skipIf(!hasManyLoopbacks)(
     const asShop = page("shop.pem");
     await terminal.run(asShop);
     await terminal.save(tutorial("// order.mts").replace(/^const client = .*\n/m, page("connect(")));
+    // This application's order needs the sidecar's certificate. test/system/proxy/production.test.ts has real ones.
+    const insert = JSON.stringify({ branches: [{ participant: "orders", operations: [{ sql: "SELECT 1" }] }] });
+    await terminal.save(`#!/bin/sh\nexec curl --silent $NEMCON_URL/v1/transactions --json '${insert}'\n`, "bin/rails");
+    expect(await terminal.run(page("nemcon sidecar"))).toContain('"committed"');
     await terminal.run(page("ALTER ROLE journal"));
     for (const [name, start] of Object.entries(starts)) {
       await stop("KILL", `$${name}`);

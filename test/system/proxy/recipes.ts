@@ -30,7 +30,7 @@ const TABLES = "CREATE TABLE orders (name text)";
 const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
 
 export class Services {
-  readonly group = new Sidecars();
+  readonly group: Sidecars;
   readonly sidecars = new Map<Name, Sidecar>();
   readonly workers = new Map<Name, Workers>();
   postgres!: DatabaseServer;
@@ -40,14 +40,16 @@ export class Services {
   private readonly variables = new Map<Name, object>();
   private nginx: Promise<ChildProcess> | null = null;
 
-  constructor(names: readonly Name[] = NAMES) {
+  constructor(names: readonly Name[] = NAMES, group = new Sidecars()) {
     this.names = names;
+    this.group = group;
   }
 
   async start(): Promise<void> {
     const starting = [placesFor(this.names), startServer("postgres"), this.group.start()] as const;
     [this.places, this.postgres] = await Promise.all(starting);
     await Promise.all(this.names.map((name) => this.add(name)));
+    await this.group.serveDatabases(this.postgres);
     await Promise.all(this.group.all.map((sidecar) => sidecar.start()));
   }
 
@@ -123,7 +125,7 @@ export class Services {
     const ports = { application: this.places[name].application, nginx: nginx!, workers: own };
     const env = {
       NEMCON_URL: at(this.places[name].local),
-      NEMCON_COORDINATORS: this.group.coordinator.address,
+      NEMCON_COORDINATORS: this.group.coordinatorsFor(this.places[name]),
       PYTHONPATH: pathOf("../../../python/src"),
     };
     const launch = (port: number) =>

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../../runtime/process/ports.ts";
+import type { DatabaseServer } from "../../support/database-servers.ts";
 import { launch, type Running } from "../../support/launch.ts";
 import { eventually, Server } from "../processes.ts";
 
@@ -100,11 +101,20 @@ export class Sidecars {
     await this.coordinator.start();
   }
 
+  /** Runs when all sidecars are added, and before any starts. Here each of them serves its own database. */
+  serveDatabases(_postgres: DatabaseServer): Promise<void> {
+    return Promise.resolve();
+  }
+
+  /** Where the library of this service connects. */
+  coordinatorsFor(_place: Place): string {
+    return this.coordinator.address;
+  }
+
   add(place: Place, { database, callees, args, env = {} }: SidecarOptions): Sidecar {
     const { name, front, application, local, calls } = place;
     const flags = [
-      ["--node", name, "--database", database, "--coordinators", this.coordinator.address, "--log-level", "warn"],
-      database.includes("://") ? ["--directory", join(this.directory, name)] : ["--parts", "allowed"],
+      ["--node", name, "--log-level", "warn", ...this.clusterFlags(name, database)],
       ["--local", `127.0.0.1:${local}`, "--proxy", `127.0.0.1:${front}=127.0.0.1:${application}`],
       Object.entries(callees).flatMap(([callee, port]) => ["--call", `${calls[callee]}=${callee}@${at(port)}`]),
     ];
@@ -114,7 +124,12 @@ export class Sidecars {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.coordinator, ...this.all].map((each) => each.kill()));
+    await Promise.all([this.coordinator, ...this.all].map((each) => each?.kill()));
     rmSync(this.directory, { recursive: true, force: true });
+  }
+
+  protected clusterFlags(name: string, database: string): string[] {
+    const storage = database.includes("://") ? ["--directory", join(this.directory, name)] : ["--parts", "allowed"];
+    return ["--database", database, "--coordinators", this.coordinator.address, ...storage];
   }
 }
