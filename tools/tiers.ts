@@ -43,7 +43,7 @@ const fromCiOn = [
   "test/participant/resources/sqlite/schemas/{foreign-keys,migrations}.test.ts",
   "test/participant/resources/sqlite/{conflicts,planned,promise,serializable,size,ways}.test.ts",
   "test/protocols/paxos-commit/ballots.test.ts",
-  "test/relay/at-once.test.ts",
+  "test/relay/at-once{,-requests}.test.ts",
   "test/runtime/journal/{crash,damage,full-disk}.test.ts",
   "test/runtime/{link/processes,logs/lines,process/child,shared-journal/takeovers}.test.ts",
   "test/tools/{soak,spec,tiers}.test.ts",

@@ -256,7 +256,9 @@ test("a final answer ends the relay, which keeps that message", async () => {
   const topic = await openTopic();
   topic.receiver.answer = ({ position }) => (position === 2 ? { kind: "final", why: "It is gone" } : accepted);
   await topic.send(["a", "a", "a"]);
-  await expect(topic.cluster.until(topic.start().ended)).rejects.toThrow("It is gone");
+  await expect(topic.cluster.until(topic.start().ended)).rejects.toMatchObject({
+    message: expect.stringContaining("It is gone"),
+  });
   expect(await topic.status()).toMatchObject({ behind: 2, nextPosition: 2, workers: 0 });
 });
 

@@ -32,11 +32,13 @@ export async function openTopic(lanes = 1) {
     requests: [] as number[],
     /** The key of each position that has had its effect, in the order of the effects. */
     effects: new Map<number, string>(),
+    lanes: new Set<string>(),
     mostOpen: 0,
     overlaps: 0,
   };
   const open = new Set<ReceivedMessage>();
-  const deliver: Target["deliver"] = async (message, _lane, cut) => {
+  const deliver: Target["deliver"] = async (message, lane, cut) => {
+    receiver.lanes.add(`${lane.lane} of ${lane.lanes}`);
     const { key, position } = message;
     if (key !== "" && open.values().some((other) => other.key === key)) receiver.overlaps += 1;
     receiver.requests.push(position);

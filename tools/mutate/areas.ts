@@ -310,7 +310,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   "at-once": {
     sources: ["relay/at-once.ts", "relay/window.ts", "relay/attempts.ts"],
-    tests: ["test/relay/at-once.test.ts", "test/relay/window.test.ts", "test/relay/attempts.test.ts"],
+    tests: ["at-once-requests", "at-once", "window", "attempts"].map((name) => `test/relay/${name}.test.ts`),
     nearest: {
       "relay/window": ["test/relay/window.test.ts"],
       "relay/attempts": ["test/relay/attempts.test.ts"],
