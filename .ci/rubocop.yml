@@ -1,4 +1,4 @@
-# A recipe is one file to copy, and the tests' application is one file too.
+# For the Ruby files outside ruby/, which has its own settings.
 AllCops:
   TargetRubyVersion: 3.0
   NewCops: disable

@@ -1,4 +1,4 @@
-/** The traps of the recipes for Rails and Laravel: whatever would commit alone aborts, or waits for the decision. */
+/** The traps of the packages for Rails and Laravel: whatever would commit alone aborts, or waits for the decision. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -68,7 +68,7 @@ const TRAPS: readonly Trap[] = [
   },
 ];
 
-function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site: () => Site): void {
+function describeTraps(framework: Framework, kind: "sqlite" | "postgres", site: () => Site): void {
   const application = shared(`recipe-${framework}-${kind}`, () =>
     startApplication(framework, site().database, site().url),
   );
@@ -107,7 +107,14 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     // Even a caller that ignores the status can't commit a failed request.
     const { kind: outcome } = await ((await decide()) ? tx.commit() : tx.abort());
     const [failure, rollback] = [response.headers.get("nemcon-failure"), response.headers.get("nemcon-rollback")];
-    return { outcome, status: response.status, failure, rollback, body };
+    return {
+      outcome,
+      status: response.status,
+      failure,
+      rollback,
+      body,
+      library: response.headers.get("nemcon-library"),
+    };
   }
 
   const traps = TRAPS.filter(({ only = [] }) => only.every((each) => each === framework || each === kind));
@@ -134,6 +141,21 @@ function describeRecipe(framework: Framework, kind: "sqlite" | "postgres", site:
     expect([response.ok, response.headers.get("nemcon-failure")]).toEqual([false, expect.any(String)]);
     expect(application().log()).not.toContain("the handler ran");
   });
+
+  test.runIf(framework === "rails")(
+    "each response to a ticket names the package, and no other response does",
+    async () => {
+      const named = async (steps: readonly string[], headers = {}) =>
+        (await fetch(...request(steps, headers))).headers.get("nemcon-library");
+      const names = [
+        (await joined([])).library,
+        (await joined(["RAISE"])).library,
+        await named([], { "Nemcon-Ticket": "a" }),
+      ];
+      expect(names).toEqual(names.map(() => expect.stringMatching(`^nemcon-${framework}/\\d+\\.\\d+\\.\\d+$`)));
+      expect(await named([])).toBeNull();
+    },
+  );
 
   test.runIf(kind === "postgres")("a handler that retries after a conflict commits nothing", async () => {
     const retry = framework === "rails" ? ["TRY BEGIN", CONFLICT] : [`TRY RETRY ${CONFLICT}`];
@@ -330,7 +352,7 @@ describe.skipIf(frameworks.length === 0)("on SQLite", () => {
     return { ...parts(), database: file, run };
   };
   describe.for(frameworks)("%s", (framework) => {
-    describeRecipe(framework, "sqlite", site);
+    describeTraps(framework, "sqlite", site);
   });
 });
 
@@ -349,6 +371,6 @@ describe.skipIf(frameworks.length === 0 || isMissing("postgres"))("on PostgreSQL
     return { ...served, database, participant, run };
   });
   describe.for(frameworks)("%s", (framework) => {
-    describeRecipe(framework, "postgres", site);
+    describeTraps(framework, "postgres", site);
   });
 });

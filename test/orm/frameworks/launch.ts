@@ -1,6 +1,7 @@
 /**
- * Starts the applications with the recipes for Rails and Laravel, on Debian's packages. The variables RUBY, PHP_FPM and
- * LARAVEL_AUTOLOAD choose other versions. An application keeps `service.log` in its working folder.
+ * Starts the applications with the packages for Rails and Laravel, on Debian's frameworks. The variables RUBY, PHP_FPM and
+ * LARAVEL_AUTOLOAD choose other versions, and COPIED_RECIPE puts the last copied recipe in the package's place. An
+ * application keeps `service.log` in its working folder.
  *
  * `GET /health` names the versions, and `POST /PORT` is the contract's puppet. In Rails, `POST /upload` logs its `file`
  * after the commit. Any other request has the JSON body `{"steps": […]}`, and answers with `answers`, one for each step,
@@ -25,6 +26,7 @@
  * | LOG TEXT, MAIL TEXT               | writes to the log, at once or as a mail's subject                    |
  * | JOB, AFTER COMMIT, ON ABORT step  | runs the step in a job, or after the decision                        |
  * | OUTSIDE step                      | runs the step outside the transaction                                |
+ * | EVAL CODE                         | runs Ruby or PHP, and returns its `value`                            |
  * | OTHER SQL, CACHE SQL              | uses another database                                                |
  * | STRAY, OPEN, RECONNECT, RETURN    | one rollback or one begin too many; reopens or gives up a connection |
  * | THREAD, POOL, UNKNOWN step        | Rails: in a new thread, a pool's, or one from before the request     |
@@ -36,7 +38,7 @@
  * | DENY                              | Rails: throws `:warden`, which a middleware answers by a redirect    |
  * | HOOK, JOBS step                   | Rails from 7.2: `after_all_transactions_commit`, `perform_all_later` |
  * | RETRY, UNIQUE, TERMINATING step   | Laravel: in three attempts, a unique job, or after the response      |
- * | HANDLED step                      | after the recipe's middleware, before the response                   |
+ * | HANDLED step                      | after the package's middleware, before the response                  |
  * | APPEND TEXT                       | Laravel: adds to the response's body after the middleware            |
  * | TERMINABLE step                   | Laravel's shop: in a route's terminable middleware                   |
  *
@@ -48,9 +50,9 @@
  * `database`. PERSISTENT makes that connection persistent. CACHE_DATABASE gives the connection `cache` the same database.
  */
 
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startPuppet, type Puppet } from "../../contract/puppet.ts";
 import { inCi } from "../../support/counts.ts";
@@ -86,10 +88,30 @@ export interface Application extends Puppet {
   log(): string;
 }
 
+export interface Additions {
+  readonly env?: Readonly<Record<string, string>>;
+  /** Files for the application's folder. Rails loads them as usual, and Laravel those in `config/` and `routes/`. */
+  readonly files?: Readonly<Record<string, string>>;
+}
+
 /** @param sidecar what the application gets as NEMCON_URL */
-export async function startApplication(framework: Framework, database: string, sidecar?: string): Promise<Application> {
+export async function startApplication(
+  framework: Framework,
+  database: string,
+  sidecar?: string,
+  { env, files = {} }: Additions = {},
+): Promise<Application> {
   const folder = mkdtempSync(join(tmpdir(), `nemcon-${framework}-`));
-  const puppet = await startPuppet(commandOf(framework, database), folder, { NEMCON_URL: sidecar });
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  const puppet = await startPuppet(commandOf(framework, database), folder, { NEMCON_URL: sidecar, ...env }).catch(
+    (error: unknown) => {
+      rmSync(folder, { recursive: true });
+      throw error;
+    },
+  );
   return {
     origin: puppet.origin,
     folder,

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# A Rails application with the recipe, under Puma. launch.ts describes its requests.
+# A Rails application with the gem, under Puma. launch.ts describes its requests.
 
 require "logger"
 require "rails"
@@ -9,7 +9,7 @@ require "puma"
 require "puma/server"
 require "socket"
 require "sqlite3"
-require_relative "../../../examples/recipes/nemcon"
+require_relative ENV.key?("COPIED_RECIPE") ? "../../released/recipes/nemcon" : "../../../ruby/lib/nemcon/rails"
 
 # The initializer of the manual.
 SQLite3::Database.prepend(Module.new { def transaction(mode = :immediate) = super })
@@ -61,7 +61,7 @@ class Gatekeeper
   end
 end
 
-# Runs steps after the recipe's middleware, and before the response.
+# Runs steps after the gem's middleware, and before the response.
 class Handled
   def initialize(app) = @app = app
 
@@ -165,7 +165,7 @@ class Steps
       rescue StandardError => e
         raise unless step.start_with?("TRY ")
 
-        @answers << { error: Nemcon::Failure.sql_state(e) || e.message.sub(/\ACONFLICT.*/, "40001") }
+        @answers << { error: sql_state(e) || e.message.sub(/\ACONFLICT.*/, "40001") }
       end
     end
     nil
@@ -174,6 +174,10 @@ class Steps
   private
 
   def db = ActiveRecord::Base.connection
+
+  def sql_state(error)
+    [error, error.cause].grep(PG::Error).first&.result&.error_field(PG::PG_DIAG_SQLSTATE) if defined?(PG::Error)
+  end
 
   def transaction(step, depth)
     isolation = step[/LEVEL (.*)/, 1]&.then { _1.downcase.tr(" ", "_").to_sym }
@@ -199,6 +203,7 @@ class Steps
     when "DUMP" then { schema: ActiveRecord::SchemaDumper.dump(db, StringIO.new).string }
     when "CACHE" then sql(Cache.connection, rest)
     when "SEND" then sql(db, "INSERT INTO outbox (topic, body) VALUES ('events', '#{rest}')")
+    when "EVAL" then { value: instance_eval(rest) }
     when "FIBER" then Fiber.new { run(rest) }.resume
     when "READ" then Net::HTTP.get_response(URI(rest)) { break {} }
     when "CALL" then call("POST", *rest.split(" ", 2))
@@ -266,7 +271,7 @@ class Steps
   end
 
   def after_response(step)
-    sleep 0.005 while Nemcon.request
+    sleep 0.005 while Nemcon.context
     in_thread(step)
   rescue Nemcon::Failure
     nil

@@ -1,4 +1,4 @@
-/** The recipes for Rails and Laravel behind their proxies: sessions, rate limits, migrations, and an orderly stop. */
+/** The packages for Rails and Laravel behind their proxies: sessions, rate limits, migrations, and an orderly stop. */
 
 import { randomUUID } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** The contract in the recipes for Rails and Laravel. */
+/** The contract in the packages for Rails and Laravel. */
 
 import { describe } from "vitest";
 import { describeParts, sharedPartsSite } from "../../../contract/parts.ts";

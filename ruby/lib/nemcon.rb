@@ -1,0 +1,63 @@
+# frozen_string_literal: true
+
+require_relative "nemcon/copied_recipe"
+
+# Lets the requests of a Rails application on SQLite or PostgreSQL join nemcon's transactions. Handlers need no change:
+# a request with the header Nemcon-Ticket joins by itself. The calls below also work in a request without a ticket.
+module Nemcon
+  CopiedRecipe.refuse
+
+  # The settings in `config.nemcon`.
+  #
+  # @!attribute independent_databases
+  #   @return [Array<String, Symbol>] the names of databases in database.yml whose writes may commit alone
+  Settings = Struct.new(:independent_databases, keyword_init: true)
+  private_constant :Settings
+
+  class << self
+    # The value for the header Nemcon-Context, which Net::HTTP sends by itself.
+    #
+    # @example With a client that does not use Net::HTTP
+    #   Typhoeus.post(url, headers: { "Nemcon-Context" => Nemcon.context })
+    # @return [String, nil] nil in a thread that no request has started, since it may be working for any request
+    def context = Request.active&.context || (Request::NO_CONTEXT if Thread.current == Thread.main)
+
+    # Runs the block once the transaction has committed, unless the local transaction around this call has rolled back.
+    # Without a ticket the block runs at once.
+    #
+    # @example
+    #   Nemcon.after_commit { Rails.cache.delete("prices") }
+    # @return [void]
+    def after_commit(&work)
+      part = Request.part
+      part ? part.defer { |has_committed| work.call if has_committed } : work.call
+    end
+
+    # Runs the block once the transaction has aborted, or has committed without the local transaction around this call.
+    # Without a ticket the block never runs.
+    #
+    # @example
+    #   Nemcon.on_abort { File.delete(path) }
+    # @return [void]
+    def on_abort(&work) = Request.part&.defer { |has_committed| work.call unless has_committed }
+
+    # Aborts the transaction, and keeps the handler's response. Without a ticket it does nothing.
+    #
+    # @example
+    #   Nemcon.set_rollback_only
+    #   redirect_to cart_path, alert: "Sold out."
+    # @raise [Failure] after the response
+    # @return [void]
+    def set_rollback_only = Request.part&.set_rollback_only
+
+    # The block's calls, jobs, mail and writes to other databases take effect whatever the decision is.
+    #
+    # @example
+    #   Nemcon.outside { AuditJob.perform_later("order attempted") }
+    # @return [Object] the block's value
+    def outside(&block) = Request.new(Request::NO_CONTEXT).serve(&block)
+  end
+end
+
+require_relative "nemcon/version"
+require_relative "nemcon/railtie"

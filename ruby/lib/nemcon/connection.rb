@@ -1,0 +1,62 @@
+# frozen_string_literal: true
+
+module Nemcon
+  # Shows every statement of Active Record to the part.
+  module Connection
+    attr_accessor :nemcon_part
+
+    # Rails refuses a level in a savepoint, and from 8.1 on ignores it.
+    def transaction(isolation: nil, **options, &block)
+      return super unless nemcon_part && isolation
+
+      nemcon_part.check_isolation(isolation)
+      super(**options, &block)
+    end
+
+    # The pool would give the open transaction to another request.
+    def expire(...)
+      nemcon_part.refuse("The request has released its connection.") if nemcon_part && nemcon_part == Request.part
+      super
+    end
+
+    def async_enabled? = !nemcon_part && super
+
+    private
+
+    def log(statement, *details, **options, &block)
+      text, name = statement.is_a?(String) ? [statement, details[0]] : [statement.processed_sql, statement.name]
+      return nemcon_part.statement(text) { super } if nemcon_part
+
+      Request.part&.check_other_connection(self, text) unless name == "SCHEMA"
+      super
+    end
+  end
+
+  # Before Rails 8, a connection that waits for SQLite's lock stops all threads, also the one that has the lock.
+  module SqliteWaits
+    private
+
+    def configure_connection
+      super
+      timeout_s = @config[:timeout].to_i / 1000.0
+      deadline = nil
+      return if timeout_s.zero?
+
+      (@raw_connection || @connection).busy_handler do |attempts|
+        now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+        deadline = now + timeout_s if attempts.zero?
+        sleep 0.002
+        now < deadline
+      end
+    end
+  end
+
+  # Keeps the participant's tables out of schema.rb. With `ignore_tables`, a structure.sql would lose them too, and
+  # keep the triggers that write to them.
+  module SchemaDump
+    private
+
+    def ignored?(table) = table.start_with?("nemcon_") || super
+  end
+  private_constant :Connection, :SqliteWaits, :SchemaDump
+end

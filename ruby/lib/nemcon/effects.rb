@@ -1,0 +1,95 @@
+# frozen_string_literal: true
+
+module Nemcon
+  # Work that follows the decision. It runs in a thread of its own, since the decision waits for the response.
+  class Effects
+    Work = Struct.new(:local_state, :block, :is_undone)
+    THREADS = ThreadGroup.new
+    EXIT_TIMEOUT_S = 10
+
+    def self.await_all
+      deadline = Time.now + EXIT_TIMEOUT_S
+      waiting = THREADS.list.select { _1.name == "nemcon" }.reject { _1.join([deadline - Time.now, 0].max) }
+      Log.error("The process ends before the work that follows #{waiting.size} decisions.") if waiting.any?
+    end
+
+    def initialize(env)
+      @env = env
+      @works = []
+      @answer_listeners = []
+      @uploads = []
+    end
+
+    def add(local_state, &block)
+      # Rack would delete the uploads that a commit callback of Active Storage still needs.
+      @uploads.concat(@env["rack.tempfiles"]&.slice!(0..) || [])
+      @works << Work.new(local_state, with_request_state(block))
+    end
+
+    # Calls the block after the decision, and before the proxy answers the client or runs the request again. Returns
+    # false if it will not be called, as for a request that is not the first of its chain.
+    def on_answer(context, &block)
+      @answer ||= PendingWork.open(context)
+      @answer_listeners << block if @answer
+      !@answer.nil?
+    end
+
+    # The end of the request's transaction would mark all local ones as rolled back.
+    def note_rollbacks = @works.each { _1.is_undone = _1.local_state&.rolledback? }
+
+    # The transaction is nil if the request has failed, which aborts it.
+    def start(transaction)
+      return if @works.empty? && !@answer
+
+      pending = PendingWork.open if @works.any?
+      thread = Nemcon.outside { Thread.new { run(transaction, pending) } }
+      thread.name = "nemcon"
+      THREADS.add(thread) if thread.alive?
+    end
+
+    private
+
+    def run(transaction, pending)
+      run_answer_listeners if @answer
+      run_works(transaction) if @works.any?
+    ensure
+      @uploads.each(&:close!)
+      pending&.close
+    end
+
+    def run_answer_listeners
+      answer = @answer.await_answer
+      @answer_listeners.each { |listener| perform { listener.call(answer) } }
+    ensure
+      @answer.close
+    end
+
+    def run_works(transaction)
+      state = transaction ? Sidecar.await_decision(transaction) : "aborted"
+      if %w[heuristic forgotten].include?(state)
+        return Log.error("#{transaction} is #{state}, so the work that follows its decision does not run.")
+      end
+
+      @works.each { |work| perform { work.block.call(state == "committed" && !work.is_undone) } }
+    end
+
+    def perform(&block)
+      Nemcon.outside { Rails.application.executor.wrap(&block) }
+    rescue StandardError => e
+      Log.error("Work after a decision has failed: #{e.full_message(highlight: false)}")
+    end
+
+    def with_request_state(block)
+      locale = I18n.locale
+      zone = Time.zone
+      currents = ActiveSupport::CurrentAttributes.descendants.select(&:name).to_h { [_1, _1.attributes.dup] }
+      store = RequestStore.store.dup if defined?(RequestStore)
+      lambda do |has_committed|
+        currents.each { |current, attributes| current.instance.attributes = attributes }
+        RequestStore.store = store if store
+        I18n.with_locale(locale) { Time.use_zone(zone) { block.call(has_committed) } }
+      end
+    end
+  end
+  private_constant :Effects
+end

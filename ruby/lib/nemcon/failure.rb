@@ -1,0 +1,56 @@
+# frozen_string_literal: true
+
+module Nemcon
+  # Raised where a request with a ticket can't go on. Its transaction aborts even if the application rescues this.
+  # The message is the value of the header Nemcon-Failure: a reason such as CONFLICT, and a detail without row data.
+  class Failure < StandardError; end
+
+  # Classifies the errors of Active Record and of its drivers.
+  module Errors
+    CONFLICT_STATES = %w[40001 40P01].freeze
+
+    class << self
+      def to_failure(error)
+        return error if error.is_a?(Failure)
+
+        state = sql_state(error)
+        if conflict?(error)
+          Failure.new("CONFLICT The request has lost a conflict.")
+        elsif outage?(error)
+          Failure.new("RESOURCE_FAILED The request has no connection to its database.")
+        elsif state&.start_with?("NC")
+          Failure.new("#{state == "NC004" ? "INVALID_REQUEST" : "TICKET_REFUSED"} #{error.message[/nemcon: (.*)/, 1]}")
+        else
+          Failure.new("OPERATION_FAILED The request failed with #{state || error.class}.")
+        end
+      end
+
+      def outage?(error)
+        kinds = [ActiveRecord::ConnectionNotEstablished]
+        kinds.push(PG::ConnectionBad, PG::UnableToSend) if defined?(PG::Error)
+        sql_state(error)&.start_with?("08", "57P0") || kinds.any? { with_cause(error).any?(_1) }
+      end
+
+      # The name of the server's function does not depend on its language, as the message does.
+      def stale_statement?(error)
+        return false unless sql_state(error) == "0A000"
+
+        result_of(error).error_field(PG::PG_DIAG_SOURCE_FUNCTION) == "RevalidateCachedQuery"
+      end
+
+      def sql_state(error) = result_of(error)&.error_field(PG::PG_DIAG_SQLSTATE)
+
+      private
+
+      def conflict?(error)
+        CONFLICT_STATES.include?(sql_state(error)) ||
+          (defined?(SQLite3::BusyException) && with_cause(error).any?(SQLite3::BusyException))
+      end
+
+      def result_of(error) = (with_cause(error).grep(PG::Error).first&.result if defined?(PG::Error))
+
+      def with_cause(error) = [error, error.cause]
+    end
+  end
+  private_constant :Errors
+end

@@ -1,0 +1,95 @@
+# frozen_string_literal: true
+
+require "rack"
+
+module Nemcon
+  # Runs a request that has a ticket as a part.
+  class Middleware
+    TRANSACTION_CONTEXT = /\A([0-9a-f]{32}|unproxied)\z/
+    SAFE_METHODS = %w[GET HEAD OPTIONS TRACE].freeze
+    BYPASSED_PROXY = "INVALID_REQUEST This call is made within a transaction, and has no ticket, so it would commit " \
+                     "alone. Send it to a --call port of the caller's sidecar, or give it the context none."
+
+    def initialize(app) = @app = app
+
+    def call(env)
+      request = Request.new(env["HTTP_NEMCON_CONTEXT"] || Request::NO_CONTEXT)
+      return request.serve { join(request, env) } if env.key?("HTTP_NEMCON_TICKET")
+
+      bypassed_proxy?(request, env) ? failed(500, BYPASSED_PROXY) : serve_plain(request, env)
+    end
+
+    private
+
+    # A call with the context of a transaction gets its ticket from the caller's proxy.
+    def bypassed_proxy?(request, env)
+      request.context.b.match?(TRANSACTION_CONTEXT) && !SAFE_METHODS.include?(env["REQUEST_METHOD"])
+    end
+
+    # The request lasts until the server closes its body, since a streamed body may call services.
+    def serve_plain(request, env)
+      status, headers, body = Request.within(request) { @app.call(env) }
+      response = [status, headers, Rack::BodyProxy.new(Body.new(request, body)) { request.finish }]
+    ensure
+      request.finish unless response
+    end
+
+    def join(request, env)
+      unless env["HTTP_NEMCON_TICKET"].b.match?(/\A[\w.-]+~[\w-]{22}\z/)
+        return failed(400, "TICKET_REFUSED This is no ticket.")
+      end
+
+      request.context = Request::UNPROXIED if [Request::NO_CONTEXT, ""].include?(request.context)
+      request.part = env["nemcon.part"] = Part.for(env)
+      request.part.run { @app.call(env) }
+    rescue Failure => e
+      failed(500, e.message)
+    end
+
+    def failed(status, why)
+      Log.error("A request with a ticket is rolled back: #{why}")
+      [status, { "nemcon-failure" => why.b.gsub(/[^ -~]/n, "?")[0, 300] }, []]
+    end
+  end
+
+  # Runs the methods of a response's body for its request.
+  class Body
+    def initialize(request, body)
+      @request = request
+      @body = body
+    end
+
+    def respond_to_missing?(name, _include_private = false) = @body.respond_to?(name)
+
+    def method_missing(name, *arguments, &block)
+      @body.respond_to?(name) ? Request.within(@request) { @body.public_send(name, *arguments, &block) } : super
+    end
+  end
+
+  # Shows the part its final status, and adds the headers Nemcon-Library and Nemcon-Rollback. It is the first
+  # middleware, so that it also sees what `exceptions_app` answers.
+  class FinalResponse
+    LIBRARY = "nemcon-rails/#{VERSION}".freeze
+
+    def initialize(app) = @app = app
+
+    def call(env)
+      return @app.call(env) unless env.key?("HTTP_NEMCON_TICKET")
+
+      status, headers, body = @app.call(env)
+      part = env["nemcon.part"]
+      part&.note_status(status.to_i)
+      own = { "nemcon-library" => LIBRARY, "nemcon-rollback" => part&.rollback_header(status.to_i) }
+      [status, headers.merge(own.compact), body]
+    end
+  end
+
+  # Shows the part each exception that leaves an action, whether `rescue_from` or a middleware renders it.
+  module Controller
+    def rescue_with_handler(...)
+      Request.part&.note_exception
+      super
+    end
+  end
+  private_constant :Middleware, :Body, :FinalResponse, :Controller
+end

@@ -1,0 +1,231 @@
+# frozen_string_literal: true
+
+module Nemcon
+  # A request's work in the transaction, on the connection of its thread. The first failure ends all of it.
+  # A subclass for each database defines `take_turn`, `join`, `execute`, `prepare`, `abandon`, `open?`,
+  # `check_isolation` and `write_again`.
+  class Part
+    # For so long after the response, the request's threads follow its decision. A thread may outlive any request.
+    LATE_WORK_WINDOW_S = 60
+
+    attr_reader :statement_count
+
+    def self.for(env)
+      pool = ActiveRecord::Base.connection_pool
+      db = pool.respond_to?(:lease_connection) ? pool.lease_connection : pool.connection
+      kind = [Sqlite, Postgres].find { _1::ADAPTERS.include?(db.adapter_name) }
+      raise Failure, "INVALID_REQUEST The gem nemcon-rails can't join on #{db.adapter_name}." unless kind
+      raise Failure, "INVALID_REQUEST A transaction is open before the request joins." if db.transaction_open?
+
+      kind.new(db, env)
+    rescue ActiveRecord::ConnectionNotEstablished => e
+      raise Errors.to_failure(e)
+    end
+
+    def initialize(db, env)
+      @db = db
+      @env = env
+      @thread = Thread.current
+      @ticket = env["HTTP_NEMCON_TICKET"]
+      @effects = Effects.new(env)
+      @calls = []
+      @statement_count = 0
+    end
+
+    # Returns the handler's response, unless the transaction has to abort for a cause that the handler may not know.
+    def run(&handler)
+      open_transaction
+      response = handle(&handler)
+      return response if response[0] >= 500
+
+      check_ending(response[0])
+      return response if @is_rollback_only
+
+      finish(response[0])
+      transaction = @ticket[/[^~]*/] unless @is_rollback_only
+      response
+    rescue StandardError
+      note_exception
+      raise
+    ensure
+      roll_back
+      abandon(@failure&.message || "OPERATION_FAILED The request has failed.") unless transaction
+      @transaction = transaction
+      @ended_at = Time.now
+      @effects.start(transaction)
+    end
+
+    def expired? = @ended_at && Time.now - @ended_at > LATE_WORK_WINDOW_S
+
+    def defer(&block)
+      return Nemcon.outside { block.call(committed?) } if @ended_at
+
+      failing_part_on_error { Sidecar.url }
+      @effects.add(local_state, &block)
+    end
+
+    def set_rollback_only
+      raise Failure, "INVALID_REQUEST Nemcon.set_rollback_only was called after the response." if @transaction
+
+      @is_rollback_only = true
+      nil
+    end
+
+    def note_exception = @has_exception = true
+
+    def note_call = @calls << local_state
+
+    def note_call_response(response)
+      failure = response["Nemcon-Failure"]
+      @failure = Failure.new(failure) if failure && !@failure && !@ended_at
+    end
+
+    # Takes the status that the application finally answers with.
+    def note_status(status) = @status = status
+
+    # The block gets the proxy's answer. It is not called after a 5xx.
+    def on_answer(&block)
+      context = Nemcon.context
+      return false if @ended_at || context == Request::UNPROXIED
+
+      @effects.on_answer(context) { |answer| block.call(answer) if @status && @status < 500 }
+    end
+
+    # The value for the header Nemcon-Rollback, if the response's status hides a failure.
+    def rollback_header(status)
+      return if status >= 500
+      return "always" if @is_rollback_only
+
+      "after-call" if status < 400 && exception?
+    end
+
+    def refuse(why) = fail_with(Failure.new("INVALID_REQUEST #{why}"))
+
+    def statement(text, &send)
+      @statement_count += 1
+      sql = Sql.of(@db, text)
+      return send.call if sql.savepoint? && open?
+      raise @failure if @failure
+
+      refuse("The request's connection was used in another thread.") unless Thread.current == @thread
+      refuse("#{sql.unsupported} can't be sent under a ticket.") if sql.unsupported
+      check_open
+      execute(sql, &send)
+    end
+
+    def check_other_connection(other, text)
+      return check_late_statement(other, text) if @ended_at
+
+      # A connection has no pool while it is being opened.
+      config = other.pool.try(:db_config) or return
+      return if independent?(config)
+
+      if config.database == @db.pool.db_config.database
+        refuse("A second connection, as of another thread, is not in the request's transaction.")
+      elsif Sql.of(other, text).may_write?
+        refuse("A write to the database #{config.name} would commit alone. Put it into Nemcon.after_commit, " \
+               "or name that database in config.nemcon.independent_databases.")
+      end
+    end
+
+    private
+
+    def committed? = (@decision ||= @transaction ? Sidecar.await_decision(@transaction) : "aborted") == "committed"
+
+    def independent?(config)
+      names = Rails.configuration.nemcon.independent_databases.map(&:to_s)
+      names.include?(config.name) && config.name != @db.pool.db_config.name
+    end
+
+    def check_late_statement(connection, text)
+      return if committed? || !Sql.of(connection, text).may_write?
+
+      Log.error("A thread's write is refused, since the transaction of its request has aborted.")
+      raise Failure, "INVALID_REQUEST The request's transaction has aborted."
+    end
+
+    def open_transaction
+      failing_part_on_error do
+        take_turn
+        @db.nemcon_part = self
+        # The handler's transactions become savepoints, so that its rollbacks keep their meaning.
+        unwatched { @db.begin_transaction(joinable: false, _lazy: false) }
+        @driver = @db.raw_connection
+        join
+        @db.execute("SELECT 1", "nemcon")
+        refuse("The gem nemcon-rails can't see the statements of this version of Rails.") if @statement_count.zero?
+      end
+    end
+
+    # The body is read here, since it may run SQL.
+    def handle
+      status, headers, body = yield
+      return [status.to_i, headers, body] if body.respond_to?(:to_path)
+
+      begin
+        [status.to_i, headers, [].tap { |chunks| body.each { chunks << _1.dup } }]
+      ensure
+        body.close if body.respond_to?(:close)
+      end
+    ensure
+      raise @failure if @failure
+    end
+
+    # Warden reports a failure by `throw`, and sets this key before its failure app answers.
+    def exception? = @has_exception || @env.key?("warden.options")
+
+    def check_ending(status)
+      check_open
+      refuse("A local transaction was left open, or ended twice.") unless @db.open_transactions == 1
+      return if status >= 400 || rollback_header(status) || @calls.none? { _1&.rolledback? }
+
+      refuse("A local rollback can't undo a call to a service. " \
+             "Call Nemcon.set_rollback_only, or answer with a status of 400 or more.")
+    end
+
+    def finish(status)
+      @effects.note_rollbacks
+      @is_refusal = status >= 400 || exception?
+      failing_part_on_error { prepare }
+      raise @failure if @failure # Another thread was refused meanwhile.
+    end
+
+    def check_open
+      return if open? && @db.transaction_open?
+
+      refuse("The request's transaction has ended, by a rollback or with its connection.")
+    end
+
+    def roll_back
+      return unless @db.nemcon_part
+
+      @db.nemcon_part = nil
+      is_reusable = open? && @db.open_transactions == 1 && @db.pool.active_connection?
+      is_reusable ? unwatched { @db.rollback_transaction } : @db.throw_away!
+    rescue StandardError
+      @db.throw_away!
+    end
+
+    def local_state = (@db.current_transaction.state if @db.open_transactions > 1)
+
+    def unwatched(&block)
+      part = @db.nemcon_part
+      @db.nemcon_part = nil
+      Nemcon.outside(&block)
+    ensure
+      @db.nemcon_part = part
+    end
+
+    def failing_part_on_error
+      yield
+    rescue StandardError => e
+      fail_with(e)
+    end
+
+    def fail_with(error)
+      Log.error("#{error.class}: #{error.message}") unless @failure || error.is_a?(Failure)
+      raise @failure ||= Errors.to_failure(error)
+    end
+  end
+  private_constant :Part
+end

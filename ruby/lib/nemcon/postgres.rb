@@ -1,0 +1,85 @@
+# frozen_string_literal: true
+
+module Nemcon
+  # The request prepares its own transaction, which the participant ends.
+  class Postgres < Part
+    ADAPTERS = %w[PostgreSQL PostGIS].freeze
+    LEVELS = ["read uncommitted", "read committed", "repeatable read", "serializable"].freeze
+
+    def check_isolation(level)
+      own = failing_part_on_error { query("SHOW transaction_isolation") }
+      return if LEVELS.index(level.to_s.tr("_", " "))&.<=(LEVELS.index(own))
+
+      refuse("The isolation level #{level} has to be the connection's default.")
+    end
+
+    # The writes wait for the locks of the aborted transaction by themselves.
+    def write_again = yield
+
+    private
+
+    def take_turn = nil
+    def abandon(_why) = nil
+    def join = @last = @driver.exec_params("SELECT nemcon.join_checked($1)", [@ticket]).getvalue(0, 0)
+    def prepare = query(@last)
+    def query(sql) = @driver.exec(sql).values.dig(0, 0)
+
+    def open?
+      @driver && !@driver.finished? && [PG::PQTRANS_INTRANS, PG::PQTRANS_INERROR].include?(@driver.transaction_status)
+    end
+
+    # A prepared statement fails once its table has a new column, and within a transaction Rails can't prepare it again.
+    # A rerun would meet the same statement on other connections and in other processes.
+    def handle = @db.unprepared_statement { super }
+
+    def roll_back
+      super
+      @db.clear_cache! if @has_stale_statement && @db.active?
+    end
+
+    def execute(sql, &send)
+      return guarded(&send) if @has_read && sql.overwrites? && @driver.transaction_status == PG::PQTRANS_INTRANS
+
+      with_statement_savepoint(&send)
+    rescue StandardError => e
+      fail_for_stale_statement if Errors.stale_statement?(e)
+      Errors.outage?(e) || Errors.sql_state(e)&.match?(/\A(40...|25001|2D000)\z/) ? fail_with(e) : raise
+    ensure
+      @has_read = true if sql.reads?
+    end
+
+    # Code can still ask for a prepared statement by itself.
+    def fail_for_stale_statement
+      @has_stale_statement = true
+      fail_with(Failure.new("CONFLICT A table has changed since a statement was prepared."))
+    end
+
+    # Outside a local transaction, an error undoes only its statement.
+    def with_statement_savepoint(&send) = @db.open_transactions > 1 ? send.call : in_savepoint(&send)
+
+    def in_savepoint
+      failing_part_on_error { query("SAVEPOINT nemcon") }
+      begin
+        yield
+      rescue StandardError
+        failing_part_on_error { query("ROLLBACK TO nemcon; RELEASE nemcon") }
+        raise
+      end.tap { failing_part_on_error { query("RELEASE nemcon") } }
+    end
+
+    # A value that is written back to a locked row may stem from before the write of the lock's holder.
+    def guarded(&send)
+      in_savepoint do
+        timeout = query("SELECT current_setting('lock_timeout'), set_config('lock_timeout', '1', true)")
+        send.call.tap { query("SET LOCAL lock_timeout = #{@driver.escape_literal(timeout)}") }
+      end
+    rescue StandardError => e
+      # The second run waits for the holder, or repeats the error. If it changes no row, a version column has noticed.
+      result = with_statement_savepoint(&send)
+      return result if !%w[55P03 57014].include?(Errors.sql_state(e)) || result.try(:cmd_tuples)&.zero?
+
+      fail_with(Failure.new("CONFLICT Another transaction was changing this row."))
+    end
+  end
+  private_constant :Postgres
+end

@@ -1,0 +1,53 @@
+# frozen_string_literal: true
+
+module Nemcon
+  # What a thread works for: an HTTP request, or a block of `Nemcon.outside`.
+  class Request
+    NO_CONTEXT = "none"
+    # The context of a request that has a ticket, and has not passed its proxy. With "none", calls would commit alone.
+    UNPROXIED = "unproxied"
+
+    class << self
+      # The request that this thread works for, also after its response.
+      def origin = Thread.current.thread_variable_get(:nemcon)
+
+      # The same until its response.
+      def active = origin&.then { _1 unless _1.ended? }
+
+      # The part whose decision this thread follows.
+      def part = origin&.part&.then { _1 unless _1.expired? }
+
+      def within(request)
+        outer = origin
+        Thread.current.thread_variable_set(:nemcon, request)
+        yield
+      ensure
+        Thread.current.thread_variable_set(:nemcon, outer)
+      end
+
+      # Returns a block that works for this thread's request in any thread.
+      def bind(block)
+        request = origin
+        block && proc { |*arguments| within(request) { block.call(*arguments) } }.ruby2_keywords
+      end
+    end
+
+    attr_accessor :context, :part
+
+    def initialize(context)
+      @context = context
+      @has_ended = false
+    end
+
+    def serve(&block)
+      Request.within(self, &block)
+    ensure
+      finish
+    end
+
+    def finish = @has_ended = true
+
+    def ended? = @has_ended
+  end
+  private_constant :Request
+end

@@ -1,0 +1,72 @@
+# frozen_string_literal: true
+
+require_relative "sql/assignments"
+require_relative "sql/keywords"
+require_relative "sql/lexer"
+require_relative "sql/tables"
+
+module Nemcon
+  # What a text of SQL does, as far as its words tell. Views, functions and triggers are not looked into.
+  class Sql
+    # These statements and functions end the transaction, or have an effect that its savepoints can't reproduce.
+    UNSUPPORTED_VERBS = %w[begin commit end abort rollback notify vacuum].freeze
+    UNSUPPORTED_FUNCTION = /\A(set_config|pg_notify|pg_(try_)?advisory_lock\w*)\z/
+    READING_VERBS = %w[select with show set pragma begin commit rollback savepoint release].freeze
+    WRITING_WORDS = %w[into update delete].freeze
+
+    def self.of(connection, text)
+      case connection.adapter_name
+      when /sqlite/i then new(text, :sqlite)
+      when /mysql|trilogy/i then new(text, :mysql)
+      else new(text, :postgres)
+      end
+    end
+
+    def initialize(text, dialect)
+      @statements = Lexer.new(text, dialect).statements.map { Keywords.new(_1).with_names_quoted }
+    end
+
+    def tables = @tables ||= Tables.new(@statements)
+
+    # The name of the first statement or function that can't run under a ticket, or nil.
+    def unsupported = @statements.filter_map { unsupported_verb(_1) || unsupported_function(_1) }.first
+
+    # Whether the text is one SAVEPOINT, RELEASE or ROLLBACK TO.
+    def savepoint? = @statements.one? && savepoint_statement?(@statements.first)
+
+    # Whether it reads the application's rows without a lock. Drivers read the catalog too.
+    def reads? = tables.reads.any? && tables.reads.none? { _1.start_with?("pg_") }
+
+    def overwrites? = tables.overwrites.any?
+
+    def may_write?
+      @statements.any? do |tokens|
+        !READING_VERBS.include?(tokens.find { _1 != "(" }) || (tokens & WRITING_WORDS).any?
+      end
+    end
+
+    # The values that the text gives SQLite's PRAGMA foreign_keys.
+    def foreign_keys_values
+      @statements.select { _1.first == "pragma" }.flat_map { _1.each_cons(3).to_a }.filter_map do |name, sign, value|
+        Lexer.name(value) || value if Lexer.name(name) == "foreign_keys" && ["=", "("].include?(sign)
+      end
+    end
+
+    private
+
+    def savepoint_statement?(tokens)
+      %w[savepoint release].include?(tokens.first) || (tokens.first == "rollback" && tokens.include?("to"))
+    end
+
+    def unsupported_verb(tokens)
+      return "SET LOCAL" if tokens.first(2) == %w[set local]
+
+      tokens.first.upcase if UNSUPPORTED_VERBS.include?(tokens.first) && !savepoint_statement?(tokens)
+    end
+
+    def unsupported_function(tokens)
+      tokens.each_cons(2).filter_map { |token, after| Lexer.name(token) if after == "(" }.grep(UNSUPPORTED_FUNCTION)[0]
+    end
+  end
+  private_constant :Sql
+end

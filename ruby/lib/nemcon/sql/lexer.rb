@@ -1,0 +1,87 @@
+# frozen_string_literal: true
+
+require "strscan"
+
+module Nemcon
+  class Sql
+    # Splits SQL into tokens, so that no word in a string or a comment counts. A token is a string: a word in lower
+    # case, a quoted name in double quotes, a number, a symbol, or VALUE for any string or parameter.
+    class Lexer
+      VALUE = "?"
+      WORD = /[a-z_\x80-\xff][\w$\x80-\xff]*+/ni
+      NUMBER = /\d++(?:\.\d*+)?|\.\d++/
+      SYMBOL = /::|./m
+
+      # The first rule that matches counts. Whatever is left open takes the rest of the text.
+      RULES = {
+        postgres: {
+          space: /\s++|--[^\n\r]*+/,
+          nested_comment: %r{/\*},
+          value: /e'(?:[^'\\]++|\\.|'')*+'?|(?:'[^']*+'?)++|\$\d++|\?/mi,
+          dollar_quote: /\$(?:[a-z_\x80-\xff][\w\x80-\xff]*+)?\$/ni,
+          name: /(?:"[^"]*+"?)++/
+        },
+        sqlite: {
+          space: %r{\s++|--[^\n]*+|/\*.*?(?:\*/|\z)}m,
+          value: /(?:'[^']*+'?)++|\?\d*+|[:@$]\w++/,
+          name: /(?:"[^"]*+"?)++|(?:`[^`]*+`?)++|\[[^\]]*+\]?/
+        },
+        mysql: {
+          space: %r{\s++|(?:--\s|\#)[^\n]*+|/\*.*?(?:\*/|\z)}m,
+          value: /'(?:[^'\\]++|\\.|'')*+'?|"(?:[^"\\]++|\\.|"")*+"?|\?/m,
+          name: /(?:`[^`]*+`?)++/
+        }
+      }.freeze
+
+      class << self
+        def word?(token) = token.match?(/\A[a-z_\x80-\xff]/n)
+
+        # Returns what a word or a quoted name spells, and nil for any other token.
+        def name(token) = token.start_with?('"') ? token[1..-2] : (token if word?(token))
+      end
+
+      def initialize(text, dialect)
+        @scanner = StringScanner.new(text.b)
+        @rules = RULES.fetch(dialect)
+      end
+
+      # Returns the tokens of each statement that has any.
+      def statements
+        statements = [[]]
+        until @scanner.eos?
+          token = next_token or next
+          token == ";" ? statements << [] : statements.last << token
+        end
+        statements.reject(&:empty?)
+      end
+
+      private
+
+      # Returns nil for a space or a comment.
+      def next_token
+        kind, = @rules.find { |_kind, pattern| @scanner.skip(pattern) }
+        case kind
+        when :space then nil
+        when :nested_comment then skip_nested_comment
+        when :value then VALUE
+        when :dollar_quote then skip_dollar_quote
+        when :name then %("#{@scanner.matched[1..-2].downcase}")
+        else @scanner.scan(WORD)&.downcase || @scanner.scan(NUMBER) || @scanner.scan(SYMBOL)
+        end
+      end
+
+      def skip_nested_comment
+        depth = 1
+        depth += @scanner.matched == "/*" ? 1 : -1 while depth.positive? && @scanner.skip_until(%r{/\*|\*/|\z})
+        nil
+      end
+
+      def skip_dollar_quote
+        mark = @scanner.matched
+        closing = @scanner.string.index(mark, @scanner.pos)
+        closing ? @scanner.pos = closing + mark.size : @scanner.terminate
+        VALUE
+      end
+    end
+  end
+end

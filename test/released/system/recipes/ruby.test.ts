@@ -1,0 +1,3 @@
+import { testCopiedRecipe } from "./copied.ts";
+
+testCopiedRecipe("rails");

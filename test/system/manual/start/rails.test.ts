@@ -1,0 +1,25 @@
+import { test } from "vitest";
+import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
+import { StartPage } from "./start-page.ts";
+
+/** `rails new` would ask a registry for gems. Here it takes Debian's, and leaves out three for development and Windows. */
+const OFFLINE_RAILS_NEW = `rails() {
+  command rails "$@" --skip-bundle --skip-listen && sed -i -E '/byebug|tzinfo-data/d' $2/Gemfile &&
+    (cd $2 && bundle install --local --quiet)
+}`;
+
+test.skipIf(isFrameworkMissing("rails"))(
+  "the start page for Rails commits an order, and aborts another",
+  { timeout: 600_000 },
+  async () => {
+    const page = await StartPage.open("docs/start/rails.md", ["ruby"], [7501, 8000, 8001, 8080]);
+    await page.terminal.run(OFFLINE_RAILS_NEW);
+    await page.run("rails new");
+    await page.run("CREATE TABLE");
+    await page.save("stock/app/controllers/items_controller.rb");
+    await page.save("orders/app/controllers/orders_controller.rb");
+    await page.start("nemcon coordinator", [7501, 8000, 8001, 8080]);
+    await page.expectOutput("curl");
+    await page.expectRows("SELECT");
+  },
+);

@@ -1,0 +1,79 @@
+/** The gem as its README describes it: installs, calls and settings, and the refusal beside a copied recipe. */
+
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { sharedPartsSite } from "../../../contract/parts.ts";
+import { RESET } from "../../../contract/serial.ts";
+import { sendJoined } from "../../../orm/frameworks/joined.ts";
+import { isFrameworkMissing, startApplication } from "../../../orm/frameworks/launch.ts";
+import { pageOf } from "../../manual/page.ts";
+import { Terminal } from "../../manual/terminal.ts";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+const ruby = (...args: string[]) =>
+  promisify(execFile)(process.env["RUBY"] ?? "/usr/bin/ruby", ["-W0", ...args], { cwd: root });
+
+describe.skipIf(isFrameworkMissing("rails"))("the gem", () => {
+  const site = sharedPartsSite();
+
+  test.for(["sql", "surface"])("passes ruby/test/%s_test.rb", async (name) => {
+    const { stdout } = await ruby(`ruby/test/${name}_test.rb`).catch((error: unknown) => error as { stdout: string });
+    expect(stdout).toMatch(/ [1-9]\d* assertions, 0 failures, 0 errors/);
+  });
+
+  test("has the project's licence", () => {
+    expect(readFileSync(`${root}ruby/LICENSE`, "utf8")).toBe(readFileSync(`${root}LICENSE`, "utf8"));
+  });
+
+  test("installs from a clone and from a git URL, and loads itself", async () => {
+    const [take, terminal] = [pageOf("ruby/README.md#install"), new Terminal()];
+    const commit =
+      await terminal.run(`mkdir nemcon && cp -r ${root}ruby nemcon && cd nemcon && git init --quiet && git add . &&
+      git -c user.name=test -c user.email=test@example.com commit --quiet --message gem && git rev-parse HEAD && cd ..`);
+    const byGit = take("git:").replace("URL", `file://${terminal.directory}/nemcon`).replace("COMMIT", commit.trim());
+    for (const [name, line] of Object.entries({ byPath: take("path:"), byGit })) {
+      // Without a `source`, Bundler takes Rails from this machine. The clone of the repository stays in this folder.
+      await terminal.save(line, `${name}/Gemfile`);
+      const printed = await terminal.run(`(cd ${name} && export HOME=$PWD GEM_HOME=$PWD/gems GEM_PATH=$(gem env path) &&
+        bundle install --quiet && ruby -W0 -rbundler -e 'Bundler.require; puts "loaded #{Nemcon::VERSION}"')`);
+      expect(printed).toMatch(/^loaded \d+\.\d+\.\d+$/m);
+    }
+  });
+
+  test("runs the README's controller, and writes to a database that the setting names", async () => {
+    const take = pageOf("ruby/README.md#calls#settings");
+    const files = {
+      "app/controllers/reservations_controller.rb": take("ReservationsController"),
+      "config/initializers/nemcon.rb": take("independent_databases"),
+      "config/initializers/route.rb": `Rails.application.routes.prepend { post "/reserve" => "reservations#create" }`,
+    };
+    const application = await startApplication("rails", site().file, site().url, { files });
+    onTestFinished(async () => void (await application.close()));
+    site().judge.exec(RESET);
+    const reserve = () => sendJoined(site(), application, [], undefined, "/reserve");
+    expect(await reserve(), application.log()).toMatchObject({ outcome: "committed", status: 201 });
+    await expect.poll(() => application.log()).toContain("reserved");
+    expect(await reserve()).toMatchObject({ outcome: "aborted", status: 302 });
+    await expect.poll(() => application.log().match(/reserved|released/g)).toEqual(["reserved", "released"]);
+    expect(await sendJoined(site(), application, ["OTHER CREATE TABLE t (n)"])).toMatchObject({ outcome: "committed" });
+  });
+
+  const refusal = /can't run beside the copied recipe\. Delete \S+recipes\/nemcon\.rb/;
+  const [recipe, gem] = [`${root}test/released/recipes/nemcon.rb`, `${root}ruby/lib/nemcon/rails.rb`];
+
+  test.for([
+    ["before", recipe, gem],
+    ["after", gem, recipe],
+  ] as const)("refuses to start if the copied recipe is loaded %s it", async ([, first, second]) => {
+    const application = "Class.new(Rails::Application) { config.eager_load = false }.initialize!";
+    await expect(ruby("-rlogger", "-rrails", "-r", first, "-r", second, "-e", application)).rejects.toThrow(refusal);
+  });
+
+  test("refuses to start if an initializer loads the copied recipe", async () => {
+    const files = { "config/initializers/nemcon.rb": `require "${recipe}"` };
+    await expect(startApplication("rails", site().file, site().url, { files })).rejects.toThrow(refusal);
+  });
+});
