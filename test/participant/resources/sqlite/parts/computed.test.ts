@@ -27,6 +27,8 @@ test.each([
   [ON_EXPRESSION, "UPDATE tag SET name = 'Ä' WHERE id = 2", "the index folded"],
   [ON_EXPRESSION, "UPDATE tag SET code = id", "the index folded"],
   [ON_EXPRESSION, "DELETE FROM tag", "the index folded"],
+  [`${TAG}); CREATE INDEX mixed ON tag (uses, lower(name))`, "DELETE FROM tag", "the index mixed"],
+  [`${VIRTUAL}; CREATE INDEX keys ON tag (code, key)`, "UPDATE tag SET uses = 1", "the index keys"],
   [PARTIAL, INSERT, "the index oily"],
   [PARTIAL, "DELETE FROM tag", "the index oily"],
 ])("a value that nemcon computes differently is refused by name: %#", (schema, statement, subject) => {
@@ -41,6 +43,8 @@ test.each([
   [ON_EXPRESSION, "UPDATE tag SET uses = 1; UPDATE tag SET name = 'Jam' WHERE id = 2"],
   [ON_EXPRESSION, "UPDATE tag SET name = name; DELETE FROM tag WHERE id = 2"],
   [PARTIAL, "DELETE FROM tag WHERE id = 2"],
+  [ON_EXPRESSION, "INSERT INTO tag (name) VALUES ('Jam')"],
+  [`${TAG}); CREATE INDEX j ON tag (name ->> 'a', uses) WHERE json_valid(name)`, "DELETE FROM tag"],
   [`${TAG}); CREATE INDEX j ON tag (lower(name)) WHERE id IS NOT NULL`, "DELETE FROM tag WHERE id = 2"],
   [`${TAG}); CREATE INDEX j ON tag (name ->> 'a') WHERE json_valid(name)`, INSERT],
 ])("a part commits if it writes no value that differs: %#", (schema, statement) => {
@@ -84,8 +88,12 @@ const REALS = "CREATE TABLE t (id INTEGER PRIMARY KEY, a, b AS (a) STORED)";
 const COMPUTED = /(?<=;row:[^;]*:)[^:;]*(?=;|$)/;
 
 test.each([
-  ["0.5", ",r5.0e-01", "ok"],
+  ["0.5", ",r5.000e-01", "ok"],
   ["0.5", ",r5.1e-01", "column t.b"],
+  ["2.0", ",rx", "can't be read"],
+  ["2", ",r2.0e+00", "column t.b"],
+  ["'a'", ",tx", "column t.b"],
+  ["0.5", ",tx", "column t.b"],
   ["2.0", ",i2", "column t.b"],
   ["NULL", ",r0.0e+00", "column t.b"],
   ["x'ff'", ",tff", "column t.b"],
@@ -94,11 +102,13 @@ test.each([
   open(1);
   const rows = handle(1, `INSERT INTO t (a) VALUES (${value})`);
   expect(rows).toMatch(COMPUTED);
-  expect(close(1, rows.replace(COMPUTED, printed))).toContain(outcome);
+  expect(close(1, rows.replace(COMPUTED, printed))).toMatch(outcome === "ok" ? /^ok$/ : outcome);
 });
 
 const NAMES = `CREATE TABLE t (id INTEGER PRIMARY KEY, name, code, uses); CREATE INDEX by_name ON t (name COLLATE NOCASE, id);
   CREATE INDEX by_code ON t (code COLLATE RTRIM); CREATE TABLE k (name COLLATE NOCASE PRIMARY KEY, uses) WITHOUT ROWID;
+  CREATE TABLE w (id, name COLLATE NOCASE, code, uses, PRIMARY KEY (id, name)) WITHOUT ROWID;
+  CREATE INDEX w_code ON w (code COLLATE RTRIM); INSERT INTO w VALUES (1, 'Öl', 'x', 0);
   INSERT INTO t VALUES (1, 'Öl', 'x', 0), (2, 'Tea', 'ü', 0); INSERT INTO k VALUES ('Öl', 0), ('Tea', 0)`;
 /** better-sqlite3 can't replace a collation, so these change the sample that the request has read out. */
 const REPLACED = {
@@ -111,6 +121,8 @@ test.each<[string, keyof typeof REPLACED, string, string]>([
   ["NOCASE", "beyond ASCII", "DELETE FROM t WHERE id = 1", "by_name"],
   ["NOCASE", "beyond ASCII", "UPDATE k SET uses = 1", "the collation NOCASE"],
   ["NOCASE", "beyond ASCII", "UPDATE k SET uses = 1 WHERE name = 'Tea'", "ok"],
+  ["NOCASE", "beyond ASCII", "UPDATE w SET uses = 1", "the collation NOCASE"],
+  ["RTRIM", "beyond ASCII", "UPDATE w SET uses = 1", "ok"],
   ["NOCASE", "beyond ASCII", "INSERT INTO t (name, code) VALUES ('Jam', 'ü')", "ok"],
   ["NOCASE", "beyond ASCII", "UPDATE t SET uses = 1", "ok"],
   ["NOCASE", "also in ASCII", "INSERT INTO t (name) VALUES ('Jam')", "by_name"],
@@ -122,7 +134,7 @@ test.each<[string, keyof typeof REPLACED, string, string]>([
   open(1);
   const rows = handle(1, statement);
   expect(rows).toContain(`collation:${name}:`);
-  expect(close(1, REPLACED[how](rows, name))).toContain(outcome);
+  expect(close(1, REPLACED[how](rows, name))).toMatch(outcome === "ok" ? /^ok$/ : outcome);
 });
 
 test.each([
@@ -137,4 +149,43 @@ test.each([
 ])("an index with the condition %s gets a warning: %s", (condition, isAtRisk) => {
   const { bench } = application(`${VIRTUAL}; CREATE INDEX i ON tag (uses) WHERE ${condition}`);
   expect(partWarnings(bench.file)).toEqual(isAtRisk ? [expect.stringContaining("the index i")] : []);
+});
+
+test.each([
+  ["INSERT", "DELETE FROM search WHERE rowid = new.post", "INSERT INTO tag VALUES (9, 'blue', 0)", true],
+  ["INSERT", "UPDATE OR IGNORE search SET tags = 'blue'", "INSERT INTO tag VALUES (1, 'blue', 0)", true],
+  ["INSERT", "INSERT INTO log SELECT count(*) FROM search", "INSERT INTO tag VALUES (1, 'blue', 0)", false],
+  ["INSERT", "DELETE FROM log WHERE 0 OR search", "INSERT INTO tag VALUES (1, 'blue', 0)", false],
+  ["INSERT", "UPDATE log SET search = 1", "INSERT INTO tag VALUES (1, 'blue', 0)", false],
+  ["INSERT", "DELETE FROM search WHERE rowid = 9", "UPDATE tag SET uses = 1; INSERT INTO tag VALUES (1, 'a', 0)", true],
+  ["DELETE", "DELETE FROM search WHERE rowid = 9", "DELETE FROM tag; INSERT INTO tag VALUES (1, 'blue', 0)", true],
+  ["DELETE", "DELETE FROM search WHERE rowid = 9", "INSERT INTO tag VALUES (1, 'blue', 0)", false],
+  ["UPDATE", "DELETE FROM search WHERE rowid = 9", "UPDATE tag SET uses = 1", true],
+  [
+    "UPDATE OF name",
+    "DELETE FROM search WHERE rowid = 9",
+    "UPDATE tag SET name = 'a'; UPDATE tag SET name = 'red'",
+    true,
+  ],
+  [
+    "UPDATE OF name",
+    "DELETE FROM search WHERE rowid = 9",
+    "DELETE FROM tag; INSERT INTO tag VALUES (1, 'red', 1)",
+    true,
+  ],
+])("a trigger on %s with %s may have written the index after %s: %s", (event, body, statement, mayHave) => {
+  const trigger = `CREATE TRIGGER g AFTER ${event} ON tag BEGIN ${body}; INSERT INTO log VALUES (0); END`;
+  const { request } = application(`${POSTS} CREATE TABLE log (search); ${trigger}`);
+  const outcome = request(1, `INSERT INTO post VALUES (2, 'desk', 0); ${statement}`);
+  expect(outcome).toMatch(mayHave ? "The trigger g writes the search index" : /^ok$/);
+});
+
+test("a table that only reads a search index keeps no part from its file", () => {
+  const { request } = application(`${POSTS} CREATE VIRTUAL TABLE words USING fts5vocab(search, row)`);
+  expect(request(1, "INSERT INTO post VALUES (2, 'desk', 0)")).toBe("ok");
+});
+
+test("a write to a table without a search index is no excuse for a direct write to one", () => {
+  const { request } = application(POSTS);
+  expect(request(1, "UPDATE tag SET uses = 1; DELETE FROM search")).toContain("search index search");
 });

@@ -140,6 +140,7 @@ test.each<[string, string, string]>([
     ["INSERT INTO t VALUES (5, 1); INSERT INTO s (v) VALUES (-1)", schema, "search index s"],
   ]),
   ["INSERT INTO t VALUES (5, 'a'); UPDATE s SET v = 'a b'", indexed("fts5(v)"), "search index s"],
+  ["INSERT INTO t VALUES (5, 'a'); UPDATE s SET v = 'a b'", indexed("fts4(v)"), "search index s"],
   ["UPDATE s SET v = 'b'", `${indexed("fts5(v)")} INSERT INTO t VALUES (5, 'a')`, "search index s"],
 ])("%s is refused", (statements, schema, why) => {
   expect(application(schema).request(1, statements)).toContain(why);

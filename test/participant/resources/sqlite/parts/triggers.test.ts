@@ -91,3 +91,61 @@ test.each(["in a second call", "by a trigger that is newer than nemcon's"])(
     expect(bench.rows("SELECT kind FROM item").flat()).toEqual(["lamp", "desk"]);
   },
 );
+
+test.each([
+  ["(lower(email))", "(9, 'C', NULL)", [1n, 2n, 4n]],
+  ["(gone, lower(email))", "(9, 'B', 0)", [1n, 3n, 4n]],
+  ["(email || id % 2) WHERE gone IS NULL", "(9, 'c', NULL)", [1n, 2n, 4n]],
+  ["(ifnull(gone, 0)) WHERE id > 2", "(9, 'z', 0)", [1n, 2n, 4n]],
+  ["(gone) WHERE id > 3", "(9, 'z', 1)", [1n, 2n, 3n]],
+])("a part deletes the one row that REPLACE finds by the index %s", (index, values, left) => {
+  const { bench, request, commit } = application(`CREATE TABLE users (id INTEGER PRIMARY KEY, email, gone);
+    INSERT INTO users VALUES (1, 'a', 1), (2, 'b', 0), (3, 'c', NULL), (4, 'd', 1); CREATE UNIQUE INDEX i ON users ${index}`);
+  expect(request(1, `REPLACE INTO users VALUES ${values}; DELETE FROM users WHERE id = 9`)).toBe("ok");
+  commit(1);
+  expect(bench.rows("SELECT id FROM users ORDER BY id").flat()).toEqual(left);
+});
+
+test("a NULL in a column that may hold one is not taken for its default", () => {
+  const { open, handle } = application("CREATE TABLE t (v DEFAULT 7 UNIQUE); INSERT INTO t DEFAULT VALUES");
+  open(1);
+  expect(handle(1, "REPLACE INTO t VALUES (NULL)").match(/\brow:/g)).toHaveLength(1);
+});
+
+test.each(["CREATE TABLE t (a, c UNIQUE, b AS (a + 1) UNIQUE)", "CREATE TABLE t (a, c, b AS (a + 1), UNIQUE (c, b))"])(
+  "a generated column in any unique key keeps parts from its table: %s",
+  (schema) => {
+    expect(application(schema).request(1, "INSERT INTO t (a) VALUES (1)")).toContain("has a generated column");
+  },
+);
+
+test("tables have the numbers of their names' order, so that a rebuilt table keeps its triggers' texts", () => {
+  const { bench } = application("CREATE TABLE c (v); CREATE TABLE a (v); CREATE TABLE d (v); CREATE TABLE b (v)");
+  const query = "SELECT tbl_name FROM sqlite_schema WHERE name GLOB 'nemcon_guard_part_?i' ORDER BY name";
+  expect(bench.rows(query).flat()).toEqual(["a", "b", "c", "d"]);
+});
+
+test("tables with keys of different widths take parts side by side", () => {
+  const { bench, request, commit } = application(
+    "CREATE TABLE narrow (v); CREATE TABLE wide (a, b, c, PRIMARY KEY (a, b, c)) WITHOUT ROWID",
+  );
+  expect(request(1, "INSERT INTO narrow VALUES (1); INSERT INTO wide VALUES (1, 2, 3)")).toBe("ok");
+  commit(1);
+  expect(bench.rows("SELECT * FROM narrow, wide")).toEqual([[1n, 1n, 2n, 3n]]);
+});
+
+test("a first request on a file without search indexes runs only four statements of nemcon's", () => {
+  const { open, scripts } = application(USERS);
+  open(1);
+  expect([scripts.get(1)?.first.length, scripts.get(1)?.last.length]).toEqual([3, 1]);
+});
+
+test("a second call keeps the row that OR FAIL leaves beside a BEFORE trigger too, and gives its table's ids once", () => {
+  const { bench, own, request, commit } = application(`${ITEMS} ${NOTE_KIND};
+    CREATE TRIGGER early BEFORE INSERT ON item BEGIN SELECT 1; END; CREATE TABLE log (id INTEGER PRIMARY KEY AUTOINCREMENT)`);
+  request(1, "INSERT INTO item VALUES ('lamp'); INSERT INTO log DEFAULT VALUES");
+  const insert = (): void => expect(() => own.exec("INSERT OR FAIL INTO item VALUES ('desk')")).toThrow("UNIQUE");
+  expect([request(1, insert), request(1, "INSERT INTO log DEFAULT VALUES")]).toEqual(["ok", "ok"]);
+  commit(1);
+  expect(bench.rows("SELECT kind FROM item UNION ALL SELECT id FROM log").flat()).toEqual(["lamp", "desk", 1n, 2n]);
+});
