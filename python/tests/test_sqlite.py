@@ -15,7 +15,8 @@ import pytest
 from conftest import started
 from django import db
 from django.db.backends.signals import connection_created
-from sqlalchemy import NullPool, create_engine, event
+from sqlalchemy import NullPool, create_engine, event, text
+from sqlalchemy.orm import Session
 from stacks import NEVER_S, Alchemy, Django, Regret, Stack, file_of, sell, sold
 from test_consume import selling
 from test_idempotency import Caller
@@ -357,6 +358,24 @@ def test_an_engine_keeps_its_drivers_mode_of_transactions(mode: dict[str, Any]) 
             run(sell("b"))
 
     stack.keeps_meaning(handler, ["a", "b"] if mode.get("autocommit") else ["b"])
+
+
+def test_the_manuals_immediate_transaction_keeps_other_writers_out_and_lets_readers_in() -> None:
+    stack = SqliteAlchemy("flask", "kiosk", has_keys=False)
+    count = text("SELECT count(*) FROM sale")
+
+    def handler() -> None:
+        with Session(stack.engine) as session:
+            session.execute(text("BEGIN IMMEDIATE"))
+            other = sqlite3.connect(file_of("kiosk"), timeout=0)
+            with closing(other), pytest.raises(sqlite3.OperationalError, match="locked"):
+                other.execute(sell("other"))
+            with Session(stack.engine) as reader:
+                assert reader.scalar(count) == session.scalar(count)
+            session.execute(text(sell("a")))
+            session.commit()
+
+    stack.keeps_meaning(handler, ["a"])
 
 
 def test_a_kept_connection_serves_parts_and_plain_work_in_turn(django_app: Stack) -> None:
