@@ -1,4 +1,4 @@
-"""python/test starts the database and the cluster, and runs these tests."""
+"""python/run-tests starts the database and the cluster, and runs these tests."""
 
 import functools
 import json

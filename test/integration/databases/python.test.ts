@@ -1,4 +1,4 @@
-/** Runs python/test while this file loads, and reports each of pytest's results as a test. pytest reads TIER itself. */
+/** Runs python/run-tests while this file loads, and reports each of pytest's results as a test. pytest reads TIER itself. */
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,14 @@ const END_HUNG_TEST = ["-o", "faulthandler_timeout=300", "-o", "faulthandler_exi
 
 async function runPytest() {
   const report = join(freshDirectory(afterAll), "report.xml");
-  const command = ["bash", "python/test", "--quiet", "--maxfail=10", `--junitxml=${report}`, ...END_HUNG_TEST] as const;
+  const command = [
+    "bash",
+    "python/run-tests",
+    "--quiet",
+    "--maxfail=10",
+    `--junitxml=${report}`,
+    ...END_HUNG_TEST,
+  ] as const;
   const failure = await runIn(join(import.meta.dirname, "../../.."), command).catch(String);
   const xml = existsSync(report) ? readFileSync(report, "utf8") : "<testsuites/>";
   return { failure, cases: [...new DOMParser().parseFromString(xml, "text/xml").querySelectorAll("testcase")] };
@@ -21,7 +28,7 @@ async function runPytest() {
 
 const run = isMissing("postgres") ? null : await runPytest();
 
-describe.skipIf(run === null)("bash python/test", () => {
+describe.skipIf(run === null)("bash python/run-tests", () => {
   test("finds tests, and runs to its end", () => {
     expect(run?.failure).toBeUndefined();
     expect(run?.cases.length).toBeGreaterThan(0);
