@@ -1,7 +1,7 @@
 <?xml version="1.0"?>
 <ruleset name="nemcon">
   <rule ref="PSR12">
-    <!-- A recipe is one file to copy, and the tests' application is one file too. -->
+    <!-- The released recipe is one file, and so is the tests' application. php/check is stricter. -->
     <exclude name="PSR1.Classes.ClassDeclaration.MultipleClasses"/>
     <exclude name="PSR1.Files.SideEffects"/>
   </rule>

@@ -142,20 +142,17 @@ function describeTraps(framework: Framework, kind: "sqlite" | "postgres", site: 
     expect(application().log()).not.toContain("the handler ran");
   });
 
-  test.runIf(framework === "rails")(
-    "each response to a ticket names the package, and no other response does",
-    async () => {
-      const named = async (steps: readonly string[], headers = {}) =>
-        (await fetch(...request(steps, headers))).headers.get("nemcon-library");
-      const names = [
-        (await joined([])).library,
-        (await joined(["RAISE"])).library,
-        await named([], { "Nemcon-Ticket": "a" }),
-      ];
-      expect(names).toEqual(names.map(() => expect.stringMatching(`^nemcon-${framework}/\\d+\\.\\d+\\.\\d+$`)));
-      expect(await named([])).toBeNull();
-    },
-  );
+  test("each response to a ticket names the package, and no other response does", async () => {
+    const named = async (steps: readonly string[], headers = {}) =>
+      (await fetch(...request(steps, headers))).headers.get("nemcon-library");
+    const names = [
+      (await joined([])).library,
+      (await joined(["RAISE"])).library,
+      await named([], { "Nemcon-Ticket": "a" }),
+    ];
+    expect(names).toEqual(names.map(() => expect.stringMatching(`^nemcon-${framework}/\\d+\\.\\d+\\.\\d+$`)));
+    expect(await named([])).toBeNull();
+  });
 
   test.runIf(kind === "postgres")("a handler that retries after a conflict commits nothing", async () => {
     const retry = framework === "rails" ? ["TRY BEGIN", CONFLICT] : [`TRY RETRY ${CONFLICT}`];

@@ -1,10 +1,9 @@
 <?php
 
-// A Laravel application with the recipe. launch.ts describes its requests.
+// A Laravel application with the package. launch.ts describes its requests.
 
 namespace Shop;
 
-use App\Providers\Nemcon;
 use Illuminate;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Contracts\Queue\ShouldQueue;
@@ -13,15 +12,18 @@ use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Http\Request;
 use Illuminate\Support\Facades\{DB, Event, Facade, Http, Mail, Queue, Route};
 use Illuminate\Validation\ValidationException;
+use Nemcon\Laravel\{Nemcon, ServiceProvider};
 use RuntimeException;
 use Symfony\Component\HttpFoundation\{RedirectResponse, Response, StreamedResponse};
 use Symfony\Component\HttpKernel\Exception\HttpException;
 use Throwable;
 
-error_reporting(E_ALL & ~E_DEPRECATED);
-require getenv('LARAVEL_AUTOLOAD') ?: 'Illuminate/autoload.php';
+require __DIR__ . '/../../../php/tests/autoload.php';
 class_exists(\GuzzleHttp\Client::class) || require 'GuzzleHttp/autoload.php';
-require __DIR__ . '/../../../examples/recipes/Nemcon.php';
+if (getenv('COPIED_RECIPE')) {
+    require __DIR__ . '/../../released/recipes/Nemcon.php';
+    class_alias(\App\Providers\Nemcon::class, Nemcon::class);
+}
 
 final class Stock extends Illuminate\Database\Eloquent\Model
 {
@@ -81,6 +83,7 @@ final class Steps
             'RETRY' => DB::transaction($later, 3),
             'SECOND' => DB::transactionLevel() > 0 ? $this->sql('second', $rest) : $later(),
             'OTHER', 'CACHE' => $this->sql(strtolower($word), $rest),
+            'EVAL' => ['value' => eval($rest)],
             'OUTSIDE' => Nemcon::outside($later),
             'SEND' => $this->sql(null, "INSERT INTO outbox (topic, body) VALUES ('events', '$rest')"),
             'CALL' => $this->call('post', ...explode(' ', $rest, 2)),
@@ -256,7 +259,10 @@ foreach ([...$providers, 'Cookie', 'Encryption', 'Session', 'Translation', 'Vali
     $app->register("Illuminate\\$name\\{$name}ServiceProvider");
 }
 $app->register(Illuminate\Hashing\HashServiceProvider::class);
-$app->register(Nemcon::class);
+foreach (glob("$folder/config/*.php") as $file) {
+    config([basename($file, '.php') => array_replace_recursive(config(basename($file, '.php'), []), require $file)]);
+}
+$app->register(getenv('COPIED_RECIPE') ? Nemcon::class : ServiceProvider::class);
 Queue::addConnector('worker', fn () => new Worker());
 // The listener of the manual. Its table is one that every file with a participant has.
 Event::listen(fn (TransactionBeginning $event) => $event->connection->getDriverName() === 'sqlite'
@@ -329,6 +335,9 @@ $listed = function (Request $request) {
     return $steps->response ?? response(['answers' => $answers, 'run' => bin2hex(random_bytes(16))], $steps->status);
 };
 Route::post('/orders/limited', $listed)->middleware(Illuminate\Routing\Middleware\ThrottleRequests::class . ':3,600');
+foreach (glob("$folder/routes/*.php") as $file) {
+    require $file;
+}
 Route::any('/{path}', $listed)->where('path', '.*');
 
 $kernel = $app->make(Illuminate\Contracts\Http\Kernel::class);

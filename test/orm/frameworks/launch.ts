@@ -83,6 +83,16 @@ export function commandOf(framework: Framework, database: string, port = 0): Com
     : [process.execPath, pathOf("php-fpm.ts"), database, String(port)];
 }
 
+/**
+ * Defines `create_project NAME` for a shell. It stands in for `composer create-project laravel/laravel NAME`, which would
+ * ask a registry, and makes a small project on Debian's Laravel.
+ */
+export const CREATE_LARAVEL_PROJECT = `export COMPOSER_ALLOW_SUPERUSER=1 COMPOSER_HOME=$PWD/.composer
+create_project() {
+  cp -r "${pathOf("laravel-project")}" $1 && mkdir $1/{app,bootstrap/cache,database,public,routes} &&
+    touch $1/{.env,routes/web.php} && command composer --working-dir=$1 install --quiet
+}`;
+
 export interface Application extends Puppet {
   readonly folder: string;
   log(): string;

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { sharedPartsSite } from "../../../contract/parts.ts";
 import { sharedCoordinator, sharedServer } from "../../../integration/databases/enlist/servers.ts";
 import { sendJoined, type Caller } from "../../../orm/frameworks/joined.ts";
-import { isFrameworkMissing, startApplication, type Framework } from "../../../orm/frameworks/launch.ts";
+import { startApplication, type Framework } from "../../../orm/frameworks/launch.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 
 export function testCopiedRecipe(framework: Framework): void {
@@ -22,7 +22,6 @@ export function testCopiedRecipe(framework: Framework): void {
     }
   }
 
-  if (isFrameworkMissing(framework)) return void test.skip(`${framework} is not installed`);
   const parts = sharedPartsSite();
   test("the last copied recipe commits and aborts on SQLite", async () => {
     await commitAndAbort(parts(), parts().file);

@@ -1,3 +1,7 @@
+import { describe } from "vitest";
+import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
 import { testCopiedRecipe } from "./copied.ts";
 
-testCopiedRecipe("rails");
+describe.skipIf(isFrameworkMissing("rails"))("rails", () => {
+  testCopiedRecipe("rails");
+});

@@ -1,0 +1,43 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Closure;
+use Nemcon\Laravel\Nemcon;
+use Psr\Http\Message\RequestInterface;
+use Psr\Http\Message\ResponseInterface;
+
+/**
+ * Sends the context with each call of the facade Http.
+ *
+ * @internal
+ */
+final class Calls
+{
+    /** The sidecar takes calls to other services on loopback. */
+    private const LOOPBACK = ['127.0.0.1', 'localhost', '[::1]'];
+
+    /** A middleware for Guzzle. A call that has failed for nemcon fails the request, whatever the handler does. */
+    public static function watch(callable $send): Closure
+    {
+        return function (RequestInterface $call, array $options) use ($send) {
+            $part = Current::$part;
+            return $send(self::addContext($call), $options)->then(function (ResponseInterface $response) use ($part) {
+                if ($response->hasHeader('Nemcon-Failure')) {
+                    $part?->noteFailedCall($response->getHeaderLine('Nemcon-Failure'));
+                }
+                return $response;
+            });
+        };
+    }
+
+    private static function addContext(RequestInterface $call): RequestInterface
+    {
+        $isToService = in_array($call->getUri()->getHost(), self::LOOPBACK);
+        $joins = !in_array(Nemcon::$context, ['none', 'unproxied']);
+        if ($isToService && $joins && !in_array($call->getMethod(), ['GET', 'HEAD'])) {
+            Current::$part?->noteCall();
+        }
+        return $call->withHeader('Nemcon-Context', Nemcon::$context);
+    }
+}

@@ -1,0 +1,81 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use PDO;
+use PDOStatement;
+
+/**
+ * Stands in for the connection's PDO. It shows every statement to the driver, and makes transactions savepoints.
+ *
+ * @internal
+ */
+final class Connection extends PDO
+{
+    public function __construct(private Driver $driver, private PDO $pdo)
+    {
+    }
+
+    public function prepare(string $query, array $options = []): PDOStatement|false
+    {
+        $class = [Statement::class, [$this->driver]];
+        return $this->pdo->prepare($query, [PDO::ATTR_STATEMENT_CLASS => $class] + $options);
+    }
+
+    public function exec(string $statement): int|false
+    {
+        if ($this->driver->read($statement)->begins()) {
+            $this->driver->beginLocal();
+            return 0;
+        }
+        return $this->driver->statement($statement, fn () => $this->pdo->exec($statement));
+    }
+
+    public function query(string $query, ?int $fetchMode = null, mixed ...$fetchModeArgs): PDOStatement|false
+    {
+        return $this->driver->statement($query, fn () => $this->pdo->query($query, $fetchMode, ...$fetchModeArgs));
+    }
+
+    public function beginTransaction(): bool
+    {
+        $this->driver->beginLocal();
+        return true;
+    }
+
+    public function commit(): bool
+    {
+        $this->driver->endLocal(true);
+        return true;
+    }
+
+    public function rollBack(): bool
+    {
+        $this->driver->endLocal(false);
+        return true;
+    }
+
+    public function inTransaction(): bool
+    {
+        return $this->driver->isInLocalTransaction;
+    }
+
+    public function lastInsertId(?string $name = null): string|false
+    {
+        return $this->pdo->lastInsertId($name);
+    }
+
+    public function quote(string $string, int $type = PDO::PARAM_STR): string|false
+    {
+        return $this->pdo->quote($string, $type);
+    }
+
+    public function getAttribute(int $attribute): mixed
+    {
+        return $this->pdo->getAttribute($attribute);
+    }
+
+    public function setAttribute(int $attribute, mixed $value): bool
+    {
+        return $this->pdo->setAttribute($attribute, $value);
+    }
+}

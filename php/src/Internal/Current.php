@@ -1,0 +1,14 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+/**
+ * Holds the request that this process works for.
+ *
+ * @internal
+ */
+final class Current
+{
+    /** Null without a ticket, and within `Nemcon::outside`. */
+    public static ?Part $part = null;
+}

@@ -1,0 +1,101 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Closure;
+use PDO;
+use PDOException;
+use PDOStatement;
+
+/**
+ * The database's side of a part.
+ *
+ * @internal
+ */
+abstract class Driver
+{
+    public bool $isInLocalTransaction = false;
+    private bool $hasBegun = false;
+
+    public function __construct(protected Part $part, protected PDO $pdo, protected string $ticket)
+    {
+    }
+
+    abstract public function read(string $text): Sql;
+
+    abstract public function join(): void;
+
+    abstract public function prepare(): void;
+
+    abstract protected function execute(Sql $sql, Closure $send, ?PDOStatement $statement): mixed;
+
+    public function abandon(string $why): void
+    {
+        rescue($this->rollBack(...), report: false);
+    }
+
+    public function statement(string $text, Closure $send, ?PDOStatement $statement = null): mixed
+    {
+        $this->part->checkOpen();
+        $sql = $this->read($text);
+        if ($unsupported = $sql->unsupported()) {
+            $this->part->refuse("$unsupported can't be sent under a ticket.");
+        }
+        if ($savepoint = $sql->savepoint()) {
+            return tap($send(), fn () => $this->part->noteSavepoint(...$savepoint));
+        }
+        return $this->execute($sql, $send, $statement);
+    }
+
+    public function beginLocal(): void
+    {
+        $this->part->checkOpen();
+        $this->isInLocalTransaction && throw new PDOException('There is already an active transaction');
+        $this->query('SAVEPOINT nemcon_local');
+        $this->part->noteSavepoint('savepoint', 'nemcon_local');
+        $this->isInLocalTransaction = true;
+    }
+
+    public function endLocal(bool $commits): void
+    {
+        $this->isInLocalTransaction || throw new PDOException('There is no active transaction');
+        $this->isInLocalTransaction = false;
+        if ($commits) {
+            $this->part->checkOpen();
+            try {
+                $this->pdo->exec('RELEASE nemcon_local');
+                return;
+            } catch (PDOException $error) {
+                // After a caught error, PostgreSQL's COMMIT rolls back too.
+                $error->getCode() === '25P02' || $this->part->fail($error);
+            }
+        }
+        $this->query('ROLLBACK TO nemcon_local', 'RELEASE nemcon_local');
+        $this->part->noteSavepoint('rollback', 'nemcon_local');
+    }
+
+    protected function begin(): void
+    {
+        $this->query('BEGIN');
+        $this->hasBegun = true;
+        // A persistent connection would keep the transaction after `exit` or a fatal error.
+        if ($this->pdo->getAttribute(PDO::ATTR_PERSISTENT)) {
+            register_shutdown_function(fn () => rescue($this->rollBack(...), report: false));
+        }
+    }
+
+    protected function rollBack(): void
+    {
+        if ($this->hasBegun) {
+            $this->hasBegun = false;
+            $this->pdo->exec('ROLLBACK');
+        }
+    }
+
+    /** @return mixed the first value that the last statement returns */
+    protected function query(string ...$statements): mixed
+    {
+        $run = fn ($_, $sql) => $this->pdo->query($sql)->fetchColumn();
+        return $this->part->failingOnError(fn () => array_reduce($statements, $run));
+    }
+}

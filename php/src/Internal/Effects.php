@@ -1,0 +1,65 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Closure;
+use Nemcon\Laravel\Nemcon;
+
+/**
+ * A request's calls and its work for after the decision, in their order.
+ *
+ * @internal
+ */
+final class Effects
+{
+    /** @var list<Effect> */
+    private array $effects = [];
+    /** @var array<string, int> for each savepoint, how many effects came before it */
+    private array $countsBefore = [];
+
+    public function addWork(bool $needsCommit, Closure $work): void
+    {
+        $this->effects[] = new Effect($work, $needsCommit);
+    }
+
+    public function addCall(): void
+    {
+        $this->effects[] = new Effect();
+    }
+
+    public function noteSavepoint(string $verb, string $name): void
+    {
+        if ($verb === 'savepoint') {
+            $this->countsBefore[$name] = count($this->effects);
+        } elseif ($verb === 'rollback') {
+            foreach (array_slice($this->effects, $this->countsBefore[$name] ?? 0) as $effect) {
+                $effect->isUndone = true;
+            }
+        }
+    }
+
+    public function hasCall(): bool
+    {
+        return collect($this->effects)->contains(fn (Effect $effect) => !$effect->work);
+    }
+
+    public function hasUndoneCall(): bool
+    {
+        return collect($this->effects)->contains(fn (Effect $effect) => !$effect->work && $effect->isUndone);
+    }
+
+    /** @param Closure(): string $awaitDecision is called only if there is work */
+    public function run(Closure $awaitDecision): void
+    {
+        foreach (array_filter(array_splice($this->effects, 0), fn (Effect $effect) => $effect->work) as $effect) {
+            $decision = $awaitDecision();
+            if (!in_array($decision, ['committed', 'aborted'])) {
+                logger()->error("nemcon: The transaction is $decision, so the work after its decision does not run.");
+                return;
+            }
+            if ($effect->needsCommit === ($decision === 'committed' && !$effect->isUndone)) {
+                rescue(fn () => Nemcon::outside($effect->work));
+            }
+        }
+    }
+}

@@ -1,0 +1,49 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Illuminate\Database\DetectsLostConnections;
+use Nemcon\Laravel\Failure;
+use PDOException;
+use Throwable;
+
+/**
+ * Classifies the errors of Laravel and of PDO.
+ *
+ * @internal
+ */
+final class Errors
+{
+    use DetectsLostConnections;
+
+    /** Its reason tells the caller that a retry may succeed. */
+    public static function outage(): Failure
+    {
+        return new Failure('RESOURCE_FAILED The request has no connection to its database.');
+    }
+
+    public static function isOutage(Throwable $error): bool
+    {
+        return preg_match('/^(08|57P0)/', $error->errorInfo[0] ?? '') || (new self())->causedByLostConnection($error);
+    }
+
+    public static function toFailure(Throwable $error): Failure
+    {
+        if ($error instanceof Failure) {
+            return $error;
+        }
+        logger()->error('nemcon: ' . $error->getMessage());
+        if (self::isOutage($error)) {
+            return self::outage();
+        }
+        $state = $error instanceof PDOException ? (string) $error->getCode() : $error::class;
+        $raised = preg_match('/nemcon: (.*)/', $error->getMessage(), $found) ? $found[1] : '';
+        $isLocked = ($error->errorInfo[2] ?? '') === 'database is locked';
+        return new Failure(match (true) {
+            $isLocked, $state === '40001', $state === '40P01' => 'CONFLICT The request has lost a conflict.',
+            $state === 'NC004' => "INVALID_REQUEST $raised",
+            str_starts_with($state, 'NC0') => "TICKET_REFUSED $raised",
+            default => "OPERATION_FAILED The request failed with $state.",
+        });
+    }
+}

@@ -1,0 +1,36 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Illuminate\Mail\Events\MessageSending;
+use Illuminate\Mail\Events\MessageSent;
+use Illuminate\Mail\SentMessage;
+use Nemcon\Laravel\Nemcon;
+
+/**
+ * Sends a request's mail after the commit.
+ *
+ * @internal
+ */
+final class HeldMail
+{
+    public static function hold(MessageSending $event): ?bool
+    {
+        if (!Current::$part) {
+            return null;
+        }
+        $mailers = (fn () => $this->mailers)->call(app('mail.manager'));
+        // Laravel 8 does not name the mailer.
+        $mailer = $mailers[$event->data['mailer'] ?? (count($mailers) === 1 ? key($mailers) : '')] ?? null;
+        $mailer ?? Current::$part->refuse("A mail's mailer is not known. Send it in DB::afterCommit.");
+        Nemcon::afterCommit(function () use ($mailer, $event) {
+            if (method_exists($mailer, 'getSwiftMailer')) {
+                $mailer->getSwiftMailer()->send($event->message);
+                event(new MessageSent($event->message, $event->data));
+            } elseif ($sent = $mailer->getSymfonyTransport()->send($event->message)) {
+                event(new MessageSent(new SentMessage($sent), $event->data));
+            }
+        });
+        return false;
+    }
+}

@@ -1,0 +1,100 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Closure;
+use Illuminate\Foundation\Http\Events\RequestHandled;
+use Illuminate\Http\Request;
+use Nemcon\Laravel\Failure;
+use Nemcon\Laravel\Internal\Sessions\AnswerMiddleware;
+use Nemcon\Laravel\Nemcon;
+use Symfony\Component\HttpFoundation\Response;
+
+/**
+ * Runs a request that has a ticket as a part.
+ *
+ * @internal
+ */
+final class Middleware
+{
+    private const BYPASSED_PROXY = 'INVALID_REQUEST This call is made within a transaction, and has no ticket, so it '
+        . "would commit alone. Send it to a --call port of the caller's sidecar, or give it the context none.";
+
+    public function handle(Request $request, Closure $next): Response
+    {
+        Current::$part = null;
+        Nemcon::$context = $request->header('Nemcon-Context') ?: 'none';
+        $ticket = $request->header('Nemcon-Ticket');
+        if ($ticket === null) {
+            return $this->hasBypassedProxy($request) ? $this->failed(500, self::BYPASSED_PROXY) : $next($request);
+        }
+        $response = $this->join($request, $next, $ticket);
+        $response->headers->set('Nemcon-Library', 'nemcon-laravel/' . Nemcon::VERSION);
+        return $response;
+    }
+
+    public function terminate(): void
+    {
+        Current::$part?->runAnswerListeners();
+        Current::$part?->runDeferred();
+    }
+
+    private function join(Request $request, Closure $next, string $ticket): Response
+    {
+        if (!preg_match('/^[\w.-]+~[\w-]{22}$/D', $ticket)) {
+            return $this->failed(400, 'TICKET_REFUSED This is no ticket.');
+        }
+        // The request has not passed its proxy. With the context `none`, its calls would commit alone.
+        if (Nemcon::$context === 'none') {
+            Nemcon::$context = 'unproxied';
+        }
+        $part = Current::$part = new Part(app('db')->connection(), $ticket, Nemcon::$context);
+        HeldQueue::install();
+        try {
+            $response = $part->run(fn () => WatchedExceptionHandler::watch($part, fn () => $next($request)));
+        } catch (Failure $failure) {
+            $response = $this->failed(500, $failure->getMessage());
+        } finally {
+            $this->arrangeTermination($request);
+        }
+        // The application's own listeners come first, since they may change the body.
+        app('events')->listen(RequestHandled::class, $this->setLength(...));
+        $response->headers->set('Connection', 'close');
+        return $response;
+    }
+
+    /** A call with the context of a transaction gets its ticket from the caller's proxy. */
+    private function hasBypassedProxy(Request $request): bool
+    {
+        $isSafe = in_array($request->getRealMethod(), ['GET', 'HEAD', 'OPTIONS', 'TRACE'], true);
+        return !$isSafe && preg_match('/^([0-9a-f]{32}|unproxied)$/D', Nemcon::$context);
+    }
+
+    private function arrangeTermination(Request $request): void
+    {
+        // Any terminable middleware or callback may have work, so a stop of the sidecar waits for every request.
+        $pending = PendingWork::open();
+        AnswerMiddleware::prependTo($request->route());
+        // Earlier callbacks of this kind may add jobs and mail.
+        app()->terminating(function () use ($pending) {
+            $this->terminate();
+            [Current::$part, Nemcon::$context] = [null, 'none'];
+            $pending?->close();
+        });
+    }
+
+    /** The decision waits for the response, so the response must be complete while this process waits for that. */
+    private function setLength(RequestHandled $event): void
+    {
+        [$request, $response] = [$event->request, $event->response];
+        if (is_string($response->getContent()) && !$response->isEmpty() && !$request->isMethod('HEAD')) {
+            $response->headers->set('Content-Length', (string) strlen($response->getContent()));
+        }
+    }
+
+    private function failed(int $status, string $why): Response
+    {
+        logger()->error("nemcon: A request with a ticket is rolled back: $why");
+        return new Response('', $status, ['Nemcon-Failure' => substr(preg_replace('/[^ -~]/', '?', $why), 0, 300)]);
+    }
+}

@@ -1,0 +1,307 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Closure;
+use Illuminate\Cache\DatabaseStore;
+use Illuminate\Contracts\Cache\Repository;
+use Illuminate\Database\Connection as Database;
+use Nemcon\Laravel\Failure;
+use Nemcon\Laravel\Nemcon;
+use RuntimeException;
+use Symfony\Component\HttpFoundation\Response;
+use Symfony\Component\HttpFoundation\StreamedResponse;
+use Throwable;
+
+/**
+ * A request's work in the transaction, on the default connection. The first failure ends all of it.
+ *
+ * @internal
+ */
+final class Part
+{
+    private const WRITE_TURN_TIMEOUT_S = 5;
+
+    private ?Driver $driver = null;
+    private ?Failure $failure = null;
+    /** `open`, then `prepared` or `aborted`, and at last what the sidecar has said. */
+    private string $state = 'open';
+    private Effects $effects;
+    private bool $isRollbackOnly = false;
+    private bool $hasRenderedException = false;
+    /** Whether the response is a 5xx, which includes the package's own. */
+    private bool $hasFailed = true;
+    /** The connection on which the proxy says what the client gets. It is false if the proxy does not say that. */
+    private PendingWork|false|null $answer = null;
+    private array $answerListeners = [];
+
+    public function __construct(private Database $db, private string $ticket, private string $context)
+    {
+        $this->effects = new Effects();
+    }
+
+    /** @throws Failure if the transaction has to abort for a cause that the handler may not know */
+    public function run(Closure $handler): Response
+    {
+        try {
+            $this->failingOnError(function () {
+                $this->driver = match ($this->db->getDriverName()) {
+                    'sqlite' => new Sqlite($this, $this->db->getPdo(), $this->ticket),
+                    'pgsql' => new Postgres($this, $this->db->getPdo(), $this->ticket),
+                    default => $this->refuse("nemcon/laravel can't join on {$this->db->getDriverName()}."),
+                };
+                if ($this->db->transactionLevel() > 0) {
+                    $this->refuse('A transaction is open before the request joins.');
+                }
+                $this->driver->join();
+            });
+            $response = $this->withLentPdo($handler);
+            if ($response->isServerError()) {
+                return $response;
+            }
+            if ($this->isRollbackOnly || !$this->prepare($response)) {
+                $response->headers->set('Nemcon-Rollback', 'always');
+            } else {
+                $this->state = 'prepared';
+                if ($this->hasRenderedException && $response->getStatusCode() < 400) {
+                    $response->headers->set('Nemcon-Rollback', 'after-call');
+                }
+            }
+            $this->hasFailed = false;
+            return $response;
+        } finally {
+            if ($this->state === 'open') {
+                $this->state = 'aborted';
+                $this->driver?->abandon($this->failure?->getMessage() ?? 'OPERATION_FAILED The request has failed.');
+            }
+        }
+    }
+
+    public function defer(bool $afterCommit, callable $work): void
+    {
+        $this->failingOnError(Sidecar::url(...));
+        $this->effects->addWork($afterCommit, $work(...));
+    }
+
+    /**
+     * Calls the listener after the decision, and before the proxy answers the client or runs the request again.
+     *
+     * @param Closure $listener gets `committed`, `aborted` or `discarded`, and whether the response is a 5xx
+     * @param bool $isFirst for a listener that releases a lock, since the others may wait for that lock's next taker
+     * @return bool false if it will not be called, as for a request that is not the first of its chain
+     */
+    public function onAnswer(Closure $listener, bool $isFirst = false): bool
+    {
+        if ($this->state !== 'open' || $this->context === 'unproxied') {
+            return false;
+        }
+        $this->answer ??= PendingWork::open($this->context) ?? false;
+        if ($this->answer) {
+            $isFirst ? array_unshift($this->answerListeners, $listener) : $this->answerListeners[] = $listener;
+        }
+        return (bool) $this->answer;
+    }
+
+    public function runAnswerListeners(): void
+    {
+        if ($this->answerListeners === []) {
+            return;
+        }
+        $answer = $this->answer->awaitAnswer();
+        foreach (array_splice($this->answerListeners, 0) as $listener) {
+            rescue(fn () => Nemcon::outside(fn () => $listener($answer, $this->hasFailed)));
+        }
+        $this->answer->close();
+    }
+
+    public function isOnSqlite(): bool
+    {
+        return $this->db->getDriverName() === 'sqlite';
+    }
+
+    /** Repeats writes that the abort has undone. Laravel's stores would swallow the refusal of SQLite's guards. */
+    public function writeAgain(Closure $writes): void
+    {
+        if (!$this->isOnSqlite()) {
+            $writes();
+            return;
+        }
+        $deadline = microtime(true) + self::WRITE_TURN_TIMEOUT_S;
+        while (!$this->db->transaction(fn () => $this->writeUnlessHeld($writes))) {
+            if (microtime(true) > $deadline) {
+                throw new RuntimeException('nemcon: A transaction in doubt has kept out a session or a rate limit.');
+            }
+            usleep(5_000);
+        }
+    }
+
+    /** Whether the writes of a connection, or of a cache, are in the request's transaction. */
+    public function includes(object $store): bool
+    {
+        if ($store instanceof Repository && $store->getStore() instanceof DatabaseStore) {
+            $store = $store->getStore()->getConnection();
+        }
+        return $this->state === 'open' && $store === $this->db;
+    }
+
+    public function setRollbackOnly(): void
+    {
+        if ($this->state !== 'open' && $this->state !== 'aborted') {
+            throw new Failure('INVALID_REQUEST Nemcon::setRollbackOnly() was called after the response.');
+        }
+        $this->isRollbackOnly = true;
+    }
+
+    public function noteException(): void
+    {
+        $this->hasRenderedException = true;
+    }
+
+    public function noteCall(): void
+    {
+        $this->effects->addCall();
+    }
+
+    public function noteFailedCall(string $failure): void
+    {
+        if ($this->state === 'open') {
+            $this->failure ??= new Failure($failure);
+        }
+    }
+
+    public function noteSavepoint(string $verb, string $name): void
+    {
+        $this->effects->noteSavepoint($verb, $name);
+    }
+
+    public function runDeferred(): void
+    {
+        $this->effects->run($this->decision(...));
+    }
+
+    public function checkConnection(Database $db, string $sql): void
+    {
+        if ($this->state === 'prepared' && !headers_sent()) {
+            throw new Failure("SQL between nemcon's middleware and the response can't join the transaction.");
+        } elseif ($this->state !== 'open') {
+            // Terminable middleware, `defer` and `dispatchAfterResponse` write only after a commit.
+            if (Sql::of($db, $sql)->mayWrite() || $this->state === 'prepared') {
+                $this->decision() === 'committed' || throw new Failure("The request's transaction has aborted.");
+            }
+        } elseif ($db->getRawPdo() instanceof Connection || $this->isIndependent($db)) {
+            return;
+        } elseif ($db->getDatabaseName() === $this->db->getDatabaseName()) {
+            $this->refuse("A second connection, as after DB::reconnect, is not in the request's transaction.");
+        } elseif (Sql::of($db, $sql)->mayWrite()) {
+            $remedy = 'Put it into DB::afterCommit, or name that connection in the setting independent_connections.';
+            $this->refuse("A write to the database {$db->getName()} would commit alone. $remedy");
+        }
+    }
+
+    public function checkOpen(): void
+    {
+        if ($this->failure || $this->state !== 'open') {
+            throw $this->failure ?? new Failure("INVALID_REQUEST The request's PDO was used after its response.");
+        }
+    }
+
+    public function refuse(string $why): never
+    {
+        $this->fail(new Failure("INVALID_REQUEST $why"));
+    }
+
+    public function fail(Throwable $error): never
+    {
+        throw $this->failure ??= Errors::toFailure($error);
+    }
+
+    public function failingOnError(Closure $step): mixed
+    {
+        try {
+            return $step();
+        } catch (Throwable $error) {
+            $this->fail($error);
+        }
+    }
+
+    /**
+     * A call may have aborted the transaction already, and the sidecar then refuses the rows of SQLite.
+     *
+     * @return bool false in that case, if the response refuses the request, and so is still true
+     */
+    private function prepare(Response $response): bool
+    {
+        try {
+            $this->failingOnError($this->driver->prepare(...));
+            return true;
+        } catch (Failure $failure) {
+            $isRefusal = $response->getStatusCode() >= 400 || $this->hasRenderedException;
+            return $isRefusal && $this->effects->hasCall() && $this->driver instanceof Sqlite ? false : throw $failure;
+        }
+    }
+
+    private function writeUnlessHeld(Closure $writes): bool
+    {
+        // This write changes nothing, and takes the file's lock.
+        $this->db->statement('DELETE FROM nemcon_meta WHERE 0');
+        if ($this->db->select('SELECT 1 FROM nemcon_held LIMIT 1')) {
+            return false;
+        }
+        $writes();
+        return true;
+    }
+
+    private function isIndependent(Database $db): bool
+    {
+        // A second connection to the request's SQLite file would wait for the request's own lock.
+        $isSameFile = $db->getDriverName() === 'sqlite' && $db->getDatabaseName() === $this->db->getDatabaseName();
+        $isNamed = in_array($db->getName(), config('nemcon.independent_connections', ['cache']));
+        return $isNamed && !$isSameFile && $db->getName() !== $this->db->getName();
+    }
+
+    /** Laravel sees no transaction, so that its own ones, its retries and one rollBack too many keep their meaning. */
+    private function withLentPdo(Closure $handler): Response
+    {
+        $db = $this->db;
+        [$pdo, $readPdo] = [$db->getPdo(), $db->getRawReadPdo()];
+        $reconnector = (fn () => $this->reconnector)->call($db);
+        $lent = new Connection($this->driver, $pdo);
+        $db->setPdo($lent)->setReadPdo(null)->setReconnector(fn () => $this->fail(Errors::outage()));
+        try {
+            $response = $handler();
+            $this->checkOpen();
+            if (!$response->isServerError()) {
+                $this->checkEnding($response, $lent);
+            }
+            return $response;
+        } finally {
+            $db->setPdo($pdo)->setReadPdo($readPdo)->setReconnector($reconnector);
+        }
+    }
+
+    private function checkEnding(Response $response, Connection $lent): void
+    {
+        if ($this->db->getRawPdo() !== $lent) {
+            $this->refuse('The request has closed or replaced its connection.');
+        }
+        if ($lent->inTransaction()) {
+            $this->refuse('A local transaction was left open.');
+        }
+        if ($response instanceof StreamedResponse) {
+            $this->refuse('A streamed response would run after the transaction.');
+        }
+        $reportsFailure = $response->getStatusCode() >= 400 || $this->isRollbackOnly || $this->hasRenderedException;
+        if (!$reportsFailure && $this->effects->hasUndoneCall()) {
+            $remedy = 'Call Nemcon::setRollbackOnly(), or answer with a status of 400 or more.';
+            $this->refuse("A local rollback can't undo a call to a service. $remedy");
+        }
+    }
+
+    private function decision(): string
+    {
+        if ($this->state === 'prepared') {
+            $this->state = Nemcon::outside(fn () => Sidecar::awaitDecision(strstr($this->ticket, '~', true)));
+        }
+        return $this->state;
+    }
+}

@@ -1,0 +1,91 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Closure;
+use Nemcon\Laravel\Failure;
+use Nemcon\Laravel\Internal\Sql\Dialect;
+use PDOException;
+use PDOStatement;
+
+/**
+ * The request prepares its own transaction, which the participant ends.
+ *
+ * @internal
+ */
+final class Postgres extends Driver
+{
+    private string $last;
+    private bool $hasRead = false;
+
+    public function read(string $text): Sql
+    {
+        return new Sql($text, Dialect::Postgres);
+    }
+
+    public function join(): void
+    {
+        $this->begin();
+        $join = $this->pdo->prepare('SELECT nemcon.join_checked(?)');
+        $join->execute([$this->ticket]);
+        $this->last = $join->fetchColumn();
+    }
+
+    public function prepare(): void
+    {
+        $this->pdo->exec($this->last);
+        $this->rollBack();
+    }
+
+    protected function execute(Sql $sql, Closure $send, ?PDOStatement $statement): mixed
+    {
+        try {
+            $isGuarded = $this->hasRead && $sql->overwrites();
+            return $isGuarded ? $this->guarded($send, $statement) : $this->withStatementSavepoint($send);
+        } catch (PDOException $error) {
+            if ($error->getCode() === '25001' && $sql->setsIsolation()) {
+                $this->part->refuse("An isolation level has to be the connection's default.");
+            }
+            $isFatal = preg_match('/^(40...|25001|2D000)$/', $error->getCode()) || Errors::isOutage($error);
+            throw $isFatal ? $this->part->fail($error) : $error;
+        } finally {
+            $this->hasRead = $this->hasRead || $sql->reads();
+        }
+    }
+
+    /** Outside a local transaction, an error undoes only its statement. */
+    private function withStatementSavepoint(Closure $send): mixed
+    {
+        return $this->isInLocalTransaction ? $send() : $this->inSavepoint($send);
+    }
+
+    private function inSavepoint(Closure $send): mixed
+    {
+        $this->pdo->exec('SAVEPOINT nemcon');
+        try {
+            return tap($send(), fn () => $this->pdo->exec('RELEASE nemcon'));
+        } catch (PDOException $error) {
+            $this->part->failingOnError(fn () => $this->pdo->exec('ROLLBACK TO nemcon; RELEASE nemcon'));
+            throw $error;
+        }
+    }
+
+    /** A value that is written back to a locked row may stem from before the write of the lock's holder. */
+    private function guarded(Closure $send, ?PDOStatement $statement): mixed
+    {
+        try {
+            return $this->inSavepoint(function () use ($send) {
+                $usual = $this->query("SELECT current_setting('lock_timeout'), set_config('lock_timeout', '1', true)");
+                return tap($send(), fn () => $this->pdo->exec("SET LOCAL lock_timeout = {$this->pdo->quote($usual)}"));
+            });
+        } catch (PDOException $error) {
+            // The second run waits for the holder, or repeats the error. If it changes no row, a version has noticed.
+            $result = $this->withStatementSavepoint($send);
+            $count = is_int($result) ? $result : ($statement ?? $result)->rowCount();
+            if ($count === 0 || !in_array($error->getCode(), ['55P03', '57014'], true)) {
+                return $result;
+            }
+            $this->part->fail(new Failure('CONFLICT Another transaction was changing this row.'));
+        }
+    }
+}

@@ -1,0 +1,136 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Closure;
+use Illuminate\Database\Connection as Database;
+use Nemcon\Laravel\Internal\Sql\Dialect;
+use Nemcon\Laravel\Internal\Sql\Keywords;
+use Nemcon\Laravel\Internal\Sql\Lexer;
+use Nemcon\Laravel\Internal\Sql\Tables;
+
+/**
+ * What a text of SQL does, as far as its words tell. Views, functions and triggers are not looked into.
+ *
+ * @internal
+ */
+final class Sql
+{
+    /** These statements and functions end the transaction, or have an effect that its savepoints can't reproduce. */
+    private const UNSUPPORTED_VERBS = ['begin', 'commit', 'end', 'abort', 'rollback', 'notify', 'vacuum'];
+    private const UNSUPPORTED_FUNCTION = '/^(set_config|pg_notify|pg_(try_)?advisory_lock\w*)$/';
+    private const READING_VERBS = ['select', 'with', 'show', 'set', 'pragma'];
+    private const WRITING_WORDS = ['into', 'update', 'delete'];
+
+    /** @var list<list<string>> */
+    private array $statements;
+    private ?Tables $tables = null;
+
+    public function __construct(string $text, Dialect $dialect)
+    {
+        $this->statements = array_map(Keywords::withNamesQuoted(...), Lexer::statements($text, $dialect));
+    }
+
+    public static function of(Database $db, string $text): self
+    {
+        return new self($text, match ($db->getDriverName()) {
+            'sqlite' => Dialect::Sqlite,
+            'mysql', 'mariadb' => Dialect::Mysql,
+            default => Dialect::Postgres,
+        });
+    }
+
+    public function tables(): Tables
+    {
+        return $this->tables ??= new Tables($this->statements);
+    }
+
+    /** The name of the first statement or function that can't run under a ticket. */
+    public function unsupported(): ?string
+    {
+        foreach ($this->statements as $tokens) {
+            if (array_slice($tokens, 0, 2) === ['set', 'local']) {
+                return 'SET LOCAL';
+            }
+            if (in_array($tokens[0], self::UNSUPPORTED_VERBS, true) && !self::isSavepointStatement($tokens)) {
+                return strtoupper($tokens[0]);
+            }
+            foreach (array_keys($tokens, '(', true) as $at) {
+                $function = Lexer::name($tokens[$at - 1] ?? '') ?? '';
+                if (preg_match(self::UNSUPPORTED_FUNCTION, $function)) {
+                    return strtoupper($function);
+                }
+            }
+        }
+        return null;
+    }
+
+    /** @return array{string, string}|null the verb and the name, if the text is a SAVEPOINT, RELEASE or ROLLBACK TO */
+    public function savepoint(): ?array
+    {
+        $tokens = $this->onlyStatement();
+        return self::isSavepointStatement($tokens) ? [$tokens[0], Lexer::name(end($tokens)) ?? ''] : null;
+    }
+
+    /** Whether the text is a BEGIN, in one of the forms that Laravel sends to SQLite. */
+    public function begins(): bool
+    {
+        $modes = ['deferred', 'immediate', 'exclusive', 'transaction'];
+        return array_diff($this->onlyStatement(), $modes) === ['begin'];
+    }
+
+    public function setsIsolation(): bool
+    {
+        return array_slice($this->statements[0] ?? [], 0, 3) === ['set', 'transaction', 'isolation'];
+    }
+
+    /** Whether the text may give SQLite's PRAGMA foreign_keys another value than this one. */
+    public function changesForeignKeys(Closure $areOn): bool
+    {
+        $values = [];
+        foreach (array_filter($this->statements, fn (array $tokens) => $tokens[0] === 'pragma') as $tokens) {
+            foreach (array_keys(array_intersect($tokens, ['=', '('])) as $at) {
+                if (Lexer::name($tokens[$at - 1]) === 'foreign_keys') {
+                    $values[] = trim($tokens[$at + 1] ?? '', '"');
+                }
+            }
+        }
+        return $values && array_diff($values, $areOn() ? ['on', 'true', 'yes', '1'] : ['off', 'false', 'no', '0']);
+    }
+
+    /** Whether it reads the application's rows without a lock. Drivers read the catalog too. */
+    public function reads(): bool
+    {
+        $tables = $this->tables()->reads();
+        return $tables && !preg_grep('/^pg_/', $tables);
+    }
+
+    public function overwrites(): bool
+    {
+        return $this->tables()->overwrites() !== [];
+    }
+
+    public function mayWrite(): bool
+    {
+        foreach ($this->statements as $tokens) {
+            $verb = current(array_diff($tokens, ['(']));
+            if (!in_array($verb, self::READING_VERBS, true) || array_intersect($tokens, self::WRITING_WORDS)) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /** @return list<string> no tokens if the text has several statements */
+    private function onlyStatement(): array
+    {
+        return count($this->statements) === 1 ? $this->statements[0] : [];
+    }
+
+    /** @param list<string> $tokens */
+    private static function isSavepointStatement(array $tokens): bool
+    {
+        $verb = $tokens[0] ?? '';
+        return $verb === 'savepoint' || $verb === 'release' || ($verb === 'rollback' && in_array('to', $tokens, true));
+    }
+}

@@ -1,0 +1,49 @@
+<?php
+
+namespace Nemcon\Laravel\Internal\Sql;
+
+use Nemcon\Laravel\Internal\Postgres;
+use Nemcon\Laravel\Internal\Sqlite;
+
+/**
+ * The lexical rules of each database.
+ *
+ * @internal
+ */
+enum Dialect
+{
+    case Postgres;
+    case Sqlite;
+    case Mysql;
+
+    /** Matches white space, or a comment up to the end of its line. */
+    public function space(): string
+    {
+        return match ($this) {
+            self::Postgres => '/\s+|--[^\n\r]*/A',
+            self::Sqlite => '/\s+|--[^\n]*/A',
+            self::Mysql => '/\s+|(?:--\s|#)[^\n]*/A',
+        };
+    }
+
+    public function parameter(): string
+    {
+        return $this === self::Sqlite ? '/\?\d*|[:@$]\w+/A' : '/\?|\$\d+|(?<!\w):[a-z_]\w*/Ai';
+    }
+
+    /** @return list<string> the marks that open a string */
+    public function stringMarks(): array
+    {
+        return $this === self::Mysql ? ["'", '"'] : ["'"];
+    }
+
+    /** @return array<string, string> the marks that open a quoted name, with those that close it */
+    public function nameMarks(): array
+    {
+        return match ($this) {
+            self::Postgres => ['"' => '"'],
+            self::Sqlite => ['"' => '"', '`' => '`', '[' => ']'],
+            self::Mysql => ['`' => '`'],
+        };
+    }
+}

@@ -1,0 +1,80 @@
+<?php
+
+namespace Nemcon\Laravel;
+
+use Nemcon\Laravel\Internal\Current;
+
+/**
+ * What an application may call. Handlers need none of it, since a request with the header Nemcon-Ticket joins its
+ * transaction by itself. Each call also works in a request without a ticket.
+ */
+final class Nemcon
+{
+    public const VERSION = '0.24.0';
+
+    /**
+     * The value for the header Nemcon-Context, which the facade Http sends by itself. Only read it:
+     *
+     *     $guzzle->post($url, ['headers' => ['Nemcon-Context' => Nemcon::$context]]);
+     */
+    public static string $context = 'none';
+
+    private function __construct()
+    {
+    }
+
+    /**
+     * Runs the work once the transaction has committed, unless the local transaction around this call has rolled back.
+     * Without a ticket it runs at once, so prefer DB::afterCommit, which then waits for a local transaction.
+     *
+     *     Nemcon::afterCommit(fn () => Cache::forget('prices'));
+     */
+    public static function afterCommit(callable $work): void
+    {
+        Current::$part ? Current::$part->defer(true, $work) : $work();
+    }
+
+    /**
+     * Runs the work once the transaction has aborted, or has committed without the local transaction around this call.
+     * Without a ticket it never runs.
+     *
+     *     Nemcon::onAbort(fn () => Storage::delete($path));
+     */
+    public static function onAbort(callable $work): void
+    {
+        Current::$part?->defer(false, $work);
+    }
+
+    /**
+     * Aborts the transaction, and keeps the handler's response. Without a ticket it does nothing.
+     *
+     *     Nemcon::setRollbackOnly();
+     *     return back()->with('message', 'Sold out.');
+     *
+     * @throws Failure after the response
+     */
+    public static function setRollbackOnly(): void
+    {
+        Current::$part?->setRollbackOnly();
+    }
+
+    /**
+     * The work's calls, jobs, mail and writes to other databases take effect whatever the decision is.
+     *
+     *     Nemcon::outside(fn () => Http::post($auditUrl, ['event' => 'order attempted']));
+     *
+     * @template T
+     * @param callable(): T $work
+     * @return T
+     */
+    public static function outside(callable $work): mixed
+    {
+        [$part, $context] = [Current::$part, self::$context];
+        [Current::$part, self::$context] = [null, 'none'];
+        try {
+            return $work();
+        } finally {
+            [Current::$part, self::$context] = [$part, $context];
+        }
+    }
+}

@@ -1,0 +1,69 @@
+<?php
+
+namespace Nemcon\Laravel;
+
+use Illuminate\Cache\RateLimiter;
+use Illuminate\Contracts\Http\Kernel;
+use Illuminate\Database\Connection as Database;
+use Illuminate\Database\DatabaseTransactionsManager;
+use Illuminate\Database\Events\ConnectionEstablished;
+use Illuminate\Http\Client\Factory;
+use Illuminate\Mail\Events\MessageSending;
+use Illuminate\Session\Middleware\StartSession;
+use Illuminate\Support\ServiceProvider as BaseServiceProvider;
+use Nemcon\Laravel\Internal\Calls;
+use Nemcon\Laravel\Internal\CopiedRecipe;
+use Nemcon\Laravel\Internal\Current;
+use Nemcon\Laravel\Internal\HeldMail;
+use Nemcon\Laravel\Internal\Middleware;
+use Nemcon\Laravel\Internal\RecountingRateLimiter;
+use Nemcon\Laravel\Internal\Sessions\SessionHandler;
+
+/** Installs the package. Laravel discovers it, so an application names it only if it has turned discovery off. */
+final class ServiceProvider extends BaseServiceProvider
+{
+    private const SETTINGS = __DIR__ . '/../config/nemcon.php';
+
+    public function register(): void
+    {
+        $this->mergeConfigFrom(self::SETTINGS, 'nemcon');
+        $this->app->singleton('db.transactions', fn () => new class extends DatabaseTransactionsManager {
+            public function addCallback($callback)
+            {
+                return parent::addCallback(fn () => Nemcon::afterCommit($callback));
+            }
+        });
+        $this->app->singleton(Factory::class, fn ($app) => new class ($app['events']) extends Factory {
+            protected function newPendingRequest()
+            {
+                return parent::newPendingRequest()->withMiddleware(Calls::watch(...));
+            }
+        });
+        $this->app->extend(RateLimiter::class, RecountingRateLimiter::replace(...));
+        $this->app->resolving(StartSession::class, SessionHandler::install(...));
+    }
+
+    public function boot(): void
+    {
+        CopiedRecipe::refuse(array_keys($this->app->getLoadedProviders()));
+        $this->publishes([self::SETTINGS => $this->app->configPath('nemcon.php')], 'nemcon');
+        $this->app->make(Kernel::class)->prependMiddleware(Middleware::class);
+        $manager = $this->app['db'];
+        array_map($this->watch(...), $manager->getConnections());
+        if (class_exists(ConnectionEstablished::class)) {
+            $this->app['events']->listen(fn (ConnectionEstablished $event) => $this->watch($event->connection));
+        } else {
+            foreach (['sqlite', 'pgsql', 'mysql', 'sqlsrv'] as $driver) {
+                $manager->extend($driver, fn ($config, $name) => $this->watch(app('db.factory')->make($config, $name)));
+            }
+        }
+        // The application's own listeners come first, since they may change or stop a mail.
+        $this->app->booted(fn () => $this->app['events']->listen(MessageSending::class, HeldMail::hold(...)));
+    }
+
+    private function watch(Database $db): Database
+    {
+        $db->setTransactionManager($this->app['db.transactions']);
+        return $db->beforeExecuting(fn ($sql) => Current::$part?->checkConnection($db, $sql));
+    }
+}

@@ -1,0 +1,5 @@
+<?php
+
+$sqlite = ['driver' => 'sqlite', 'database' => database_path('database.sqlite'), 'foreign_key_constraints' => true];
+
+return ['default' => env('DB_CONNECTION'), 'connections' => ['sqlite' => $sqlite]];
