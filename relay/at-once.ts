@@ -4,12 +4,13 @@
  * the messages that were delivered ahead of that one.
  */
 
+import { NemconError } from "../runtime/errors/index.ts";
 import { parseJson } from "../runtime/values/index.ts";
 import { Attempts, type Attempt } from "./attempts.ts";
 import { stoppedBy, type CarryOptions } from "./options.ts";
 import { Outages } from "./outages.ts";
 import { END_OF_TOPIC, HOLD_MS, RemoteConsumer, type AllLanesPage, type RelayClient } from "./remote-consumer.ts";
-import type { Target } from "./target.ts";
+import type { Answer, Target } from "./target.ts";
 import { Window, type Pending } from "./window.ts";
 
 type Options = CarryOptions & { readonly atOnce: number };
@@ -18,6 +19,8 @@ type Options = CarryOptions & { readonly atOnce: number };
 const RENEW_MS = 2_000;
 /** How often pauses are looked at, and cursors are moved, while the window has messages. */
 const TICK_MS = 100;
+/** A relay that has not reached its receiver for so long lets the relay of another replica try. */
+const HAND_OVER_MS = 10_000;
 const ONLY_LANE = { lane: 0, lanes: 1 };
 
 /** Works until the signal aborts. @returns how many messages the other system has accepted @throws NemconError */
@@ -51,9 +54,12 @@ class Reservation {
   private renewedMs: number | null = null;
   private askedForRetriesMs = 0;
   private settledCount = 0;
-  private takenThrough = 0;
+  private committedPosition = 0;
   private carried = 0;
   private toldFailure = "";
+  /** null: the last request has reached the receiver. */
+  private unreachableSinceMs: number | null = null;
+  private handsOver = false;
 
   constructor(client: RelayClient, target: Target, options: Options, outages: Outages) {
     this.time = client.time;
@@ -84,7 +90,7 @@ class Reservation {
       ),
       this.repeat(
         "store",
-        () => this.unsettled.size > 0 || window.doneThrough > this.takenThrough,
+        () => this.unsettled.size > 0 || window.doneThrough > this.committedPosition,
         () => this.store(),
         TICK_MS,
       ),
@@ -99,6 +105,9 @@ class Reservation {
     await this.storeLast();
     await this.consumer.release();
     if (this.failure !== null) throw this.failure.thrown;
+    // A relay that waits for the consumer asks for it again within this time.
+    if (this.handsOver && !this.options.signal.aborted)
+      await new Promise<void>((resolve) => this.time.after(RENEW_MS, resolve));
     return this.carried;
   }
 
@@ -166,12 +175,10 @@ class Reservation {
 
   private async deliver(attempt: Attempt): Promise<void> {
     const { pending } = attempt;
-    const { body: json, atMs, ...stored } = pending.message;
     const wasParked = pending.origin === "retry";
-    const message = { ...stored, json, body: parseJson(json), committedAt: new Date(atMs), wasParked };
     const { cut = this.options.signal } = this.options;
     this.underWay.add(pending);
-    const answer = await this.target.deliver(message, ONLY_LANE, cut);
+    const answer = await this.send(pending, cut);
     this.underWay.delete(pending);
     if (answer.kind === "final") return this.end({ thrown: stoppedBy(answer) });
     if (answer.kind === "accepted") {
@@ -182,7 +189,33 @@ class Reservation {
     } else if (!cut.aborted && this.attempts.noteFailed(attempt, answer, this.time.nowMs()))
       this.unsettled.set(pending, `${answer.why}.`);
     if (this.withdrawn.has(pending)) this.withdraw((each) => each === pending);
+    this.window.dropBody(pending);
+    this.watchReach(answer);
     this.advance();
+  }
+
+  private async send(pending: Pending, cut: AbortSignal): Promise<Answer> {
+    const { position } = pending.message;
+    const whole =
+      pending.lacksBody === true
+        ? await this.consumer.messageAt(position, cut).catch((thrown: unknown) => NemconError.from(thrown))
+        : pending.message;
+    // The next page withdraws a message that an operator has skipped or parked.
+    if (whole === null || whole instanceof NemconError)
+      return { kind: "unavailable", why: `The message at ${position} could not be read again` };
+    const { body: json, atMs, ...stored } = whole;
+    const message = { ...stored, json, body: parseJson(json), committedAt: new Date(atMs) };
+    return this.target.deliver({ ...message, wasParked: pending.origin === "retry" }, ONLY_LANE, cut);
+  }
+
+  /** Any answer, also a 500, shows a receiver that runs, and whose replicas would probably answer the same. */
+  private watchReach(answer: Answer): void {
+    const nowMs = this.time.nowMs();
+    const isUnreachable = answer.kind === "unavailable" && answer.isUnreachable === true;
+    this.unreachableSinceMs = isUnreachable ? (this.unreachableSinceMs ?? nowMs) : null;
+    if (nowMs - (this.unreachableSinceMs ?? nowMs) < HAND_OVER_MS) return;
+    this.handsOver = true;
+    this.end();
   }
 
   /** Reads new messages if there is room for them, and renews the reservation in any case. */
@@ -191,7 +224,7 @@ class Reservation {
     const hasRoom = (): boolean => window.hasRoom && !this.isEnding;
     const waitMs = window.hasRetries ? TICK_MS : RENEW_MS;
     if (!(await this.sleep(waitMs, hasRoom))) return;
-    // Only an answer without new messages has the retries.
+    // The participant lists retried messages only in an empty page.
     const wantsNew = this.renewedMs === null || (hasRoom() && time.nowMs() - this.askedForRetriesMs < waitMs);
     const { settledCount } = this;
     const after = wantsNew ? window.readThrough : END_OF_TOPIC;
@@ -217,7 +250,7 @@ class Reservation {
   /** Forgets the messages that an operator has skipped or parked. */
   private followOperators({ after, allLanes }: AllLanesPage): void {
     const parked = new Set(allLanes.parked);
-    this.takenThrough = Math.max(this.takenThrough, after);
+    this.committedPosition = Math.max(this.committedPosition, after);
     this.withdraw(
       ({ message: { position }, origin }) => origin !== "retry" && (position <= after || parked.has(position)),
     );
@@ -254,9 +287,9 @@ class Reservation {
       if (isStored && reason !== null) note(`${reason} The relay has parked message ${position}. See ${list}.`);
     }
     const through = window.doneThrough;
-    if (through <= this.takenThrough) return;
-    if (!(await consumer.take(this.takenThrough, through))) this.end();
-    else this.takenThrough = Math.max(this.takenThrough, through);
+    if (through <= this.committedPosition) return;
+    if (!(await consumer.advanceCursor(this.committedPosition, through))) this.end();
+    else this.committedPosition = Math.max(this.committedPosition, through);
   }
 
   /** A relay that goes on waits for the participant, since the next reservation would repeat what is not stored. */

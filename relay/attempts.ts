@@ -16,20 +16,22 @@ export interface Attempt {
   readonly pending: Pending;
   /** Requests are numbered in the order in which they are sent. */
   readonly number: number;
-  readonly isWitnessed: boolean;
+  readonly followsOtherSuccess: boolean;
   /** Whether its failure would show that the message is at fault. */
-  readonly isTelling: boolean;
+  readonly countsTowardParking: boolean;
 }
 
 interface Failures {
   readonly firstMs: number;
   lastMs: number;
+  /** The end of the pause that the receiver has asked for. */
+  notBeforeMs: number;
   why: string;
   count: number;
   /** How often its pause has doubled, which it does with each witnessed retry. */
   doublings: number;
   /** The attempts that the message has used up. */
-  blamed: number;
+  countedFailures: number;
   /** A witness needs a higher request number. */
   witnessAfter: number;
 }
@@ -82,7 +84,7 @@ export class Attempts {
         continue;
       }
       failedWeight += pending.weight;
-      if (nowMs < failures.lastMs + pauseMs(failures.doublings)) continue;
+      if (nowMs < Math.max(failures.notBeforeMs, failures.lastMs + pauseMs(failures.doublings))) continue;
       const dueMs = failures.lastMs + pauseMs(failures.count);
       if (this.lastAccepted > failures.witnessAfter) witnessed = earlier(witnessed, pending);
       else if (probe === null || dueMs < probe.dueMs) probe = { pending, dueMs };
@@ -102,24 +104,25 @@ export class Attempts {
     return this.attempt(probe.pending, false);
   }
 
-  noteAccepted({ pending, number, isWitnessed }: Attempt): void {
+  noteAccepted({ pending, number, followsOtherSuccess }: Attempt): void {
     const mayBeRepeat =
       pending.message.position <= this.repeatsThrough || pending.origin === "retry" || this.failures.has(pending);
     if (!mayBeRepeat) this.lastHandled = Math.max(this.lastHandled, number);
-    if (isWitnessed) this.witnessedUnderWay -= 1;
+    if (followsOtherSuccess) this.witnessedUnderWay -= 1;
     this.lastAccepted = Math.max(this.lastAccepted, number);
     this.probes = 0;
   }
 
   /** @returns whether the message is to be parked. An operator's retry has one attempt, which needs no witness. */
-  noteFailed({ pending, isWitnessed, isTelling }: Attempt, trouble: Trouble, nowMs: number): boolean {
+  noteFailed({ pending, followsOtherSuccess, countsTowardParking }: Attempt, trouble: Trouble, nowMs: number): boolean {
     const first = {
       firstMs: nowMs,
       lastMs: nowMs,
+      notBeforeMs: nowMs,
       why: "",
       count: 0,
       doublings: 0,
-      blamed: 0,
+      countedFailures: 0,
       witnessAfter: this.sent,
     };
     const failures = this.failures.get(pending) ?? first;
@@ -127,28 +130,29 @@ export class Attempts {
     failures.count += 1;
     failures.lastMs = nowMs;
     failures.why = trouble.why;
-    if (isWitnessed) {
+    if (followsOtherSuccess) {
       this.witnessedUnderWay -= 1;
       failures.doublings += 1;
       failures.witnessAfter = this.sent;
     }
     if (trouble.kind === "unavailable") {
-      this.pausedUntilMs = Math.max(this.pausedUntilMs, nowMs + (trouble.retryAfterMs ?? 0));
+      failures.notBeforeMs = nowMs + (trouble.retryAfterMs ?? 0);
+      if (trouble.holdsOnlyKey !== true) this.pausedUntilMs = Math.max(this.pausedUntilMs, failures.notBeforeMs);
       if (trouble.mayBeMessage !== true) return false;
     }
-    if (isTelling) {
-      failures.blamed += 1;
-      // Retries beside the repeats of a restart would otherwise leave each attempt with the longest pause.
-      failures.doublings = failures.blamed;
+    if (countsTowardParking) {
+      failures.countedFailures += 1;
+      // Reset the backoff, which redeliveries after a restart have inflated.
+      failures.doublings = failures.countedFailures;
     }
-    return pending.origin === "retry" || (isTelling && failures.blamed >= this.attempts);
+    return pending.origin === "retry" || (countsTowardParking && failures.countedFailures >= this.attempts);
   }
 
-  private attempt(pending: Pending, isWitnessed: boolean): Attempt {
+  private attempt(pending: Pending, followsOtherSuccess: boolean): Attempt {
     this.sent += 1;
-    if (isWitnessed) this.witnessedUnderWay += 1;
-    const isTelling = this.lastHandled > (this.failures.get(pending)?.witnessAfter ?? this.sent);
-    return { pending, number: this.sent, isWitnessed, isTelling };
+    if (followsOtherSuccess) this.witnessedUnderWay += 1;
+    const countsTowardParking = this.lastHandled > (this.failures.get(pending)?.witnessAfter ?? this.sent);
+    return { pending, number: this.sent, followsOtherSuccess, countsTowardParking };
   }
 }
 

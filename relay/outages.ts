@@ -7,7 +7,7 @@ import { NemconError, type Reason } from "../runtime/errors/index.ts";
 /** How long a relay tries to reach its topic for the first time. */
 const CONNECT_MS = 10_000;
 /** A shorter wait, such as for a restart, is not told. */
-const UNTOLD_MS = 3_000;
+const LOG_AFTER_MS = 3_000;
 const HOPELESS: ReadonlySet<Reason> = new Set<Reason>([
   "PARTICIPANT_RETIRED",
   "INVALID_REQUEST",
@@ -44,7 +44,7 @@ export class Outages {
     wait.failures += 1;
     const waitedMs = this.time.nowMs() - wait.sinceMs;
     if (this.wasServed ? HOPELESS.has(error.reason) : !error.retryable || waitedMs > CONNECT_MS) throw error;
-    if (!this.isTold && waitedMs >= UNTOLD_MS) {
+    if (!this.isTold && waitedMs >= LOG_AFTER_MS) {
       this.isTold = true;
       this.note(`The relay waits: ${error.message}`);
     }

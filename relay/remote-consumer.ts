@@ -5,7 +5,7 @@ import type { ConnectedClient } from "../client/client.ts";
 import type { Operation } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import { command } from "../runtime/text/index.ts";
-import { ALL_LANES, type FailureReport, type MessageBatch } from "../runtime/values/index.ts";
+import { ALL_LANES, type FailureReport, type MessageBatch, type StoredMessage } from "../runtime/values/index.ts";
 import type { Source } from "./source.ts";
 
 export type RelayClient = Pick<ConnectedClient, "consume" | "submit" | "messages" | "time">;
@@ -65,8 +65,14 @@ export class RemoteConsumer {
     return this.readAs("", after, 0, signal);
   }
 
+  /** Reads one message again, as `reread` does. @returns null: it was skipped or parked @throws NemconError */
+  async messageAt(position: number, signal: AbortSignal): Promise<StoredMessage | null> {
+    const { messages } = await this.readAs("", position - 1, 0, signal, 1);
+    return messages.find((each) => each.position === position) ?? null;
+  }
+
   /** @returns false: the consumer is no longer where the relay believes @throws NemconError if it may not have committed */
-  take(after: number, through: number): Promise<boolean> {
+  advanceCursor(after: number, through: number): Promise<boolean> {
     return this.commit({ take: { ...this.allLanes, after, through } });
   }
 
@@ -104,11 +110,17 @@ export class RemoteConsumer {
     return { topic, consumer, lane: ALL_LANES, lanes: 1 };
   }
 
-  private async readAs(worker: string, after: number, waitMs: number, signal: AbortSignal): Promise<AllLanesPage> {
+  private async readAs(
+    worker: string,
+    after: number,
+    waitMs: number,
+    signal: AbortSignal,
+    limit = PAGE_MESSAGES,
+  ): Promise<AllLanesPage> {
     const request = {
       lanes: 0,
       after,
-      limit: PAGE_MESSAGES,
+      limit,
       waitMs,
       worker,
       holdMs: HOLD_MS,

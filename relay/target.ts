@@ -32,6 +32,10 @@ export type Answer =
       readonly why: string;
       readonly retryAfterMs?: number;
       readonly mayBeMessage?: boolean;
+      /** Whether other keys may be sent before `retryAfterMs` is over. Default: false. */
+      readonly holdsOnlyKey?: boolean;
+      /** Whether no connection was made. Default: false. */
+      readonly isUnreachable?: boolean;
     }
   /** About the address: the relay stops, and the messages stay. */
   | { readonly kind: "final"; readonly why: string };

@@ -37,6 +37,9 @@ const statuses: Readonly<Record<number, "refused" | "final">> = {
 /** With these a receiver asks for patience, so they never cost a message an attempt. */
 const BUSY_STATUSES: ReadonlySet<number> = new Set([429, 503]);
 
+/** Its Retry-After is about the sender's rate. That of any other status may be about one tenant or shard. */
+const TOO_MANY_REQUESTS = 429;
+
 export class Webhook implements Target {
   readonly most = 20;
   readonly address: string;
@@ -44,16 +47,18 @@ export class Webhook implements Target {
   private readonly url: string;
   private readonly source: Source;
   private readonly headers: WebhookHeaders;
-  /** The receiver's Retry-After, which holds for all lanes. */
+  private readonly isAtOnce: boolean;
+  /** A Retry-After that holds for all lanes and keys. */
   private pause = { untilMs: 0, why: "" };
 
   /** @throws NemconError USAGE */
-  constructor(url: URL, { source, access = {} }: TargetOptions) {
+  constructor(url: URL, { source, access = {}, isAtOnce = false }: TargetOptions) {
     refuseUnused(access, ["credentialsFile", "authorityFile", "certificateFile", "keyFile"], "a webhook");
     this.address = url.origin + url.pathname;
     this.hidden = url.username + url.search;
     this.url = this.address + url.search;
     this.source = source;
+    this.isAtOnce = isAtOnce;
     this.headers = new WebhookHeaders(url, access);
   }
 
@@ -85,6 +90,7 @@ export class Webhook implements Target {
         kind: "unavailable",
         why: `${withoutTokens(this.address)} gave no answer${what === "" ? "" : ` (${what})`}`,
         mayBeMessage: !isUnreachable(cause),
+        isUnreachable: isUnreachable(cause),
       };
     }
   }
@@ -108,8 +114,9 @@ export class Webhook implements Target {
     const retryAfterMs = retryAfterOf(headers);
     const why = `${address} ${answered}${elsewhere}`;
     if (kind === "refused") return { kind, why: `${address} refused the message at ${position}: it ${answered}` };
-    if (retryAfterMs > 0) this.pause = { untilMs: performance.now() + retryAfterMs, why };
-    return { kind, why, retryAfterMs, mayBeMessage: retryAfterMs === 0 && !BUSY_STATUSES.has(status) };
+    const holdsOnlyKey = this.isAtOnce && status !== TOO_MANY_REQUESTS;
+    if (retryAfterMs > 0 && !holdsOnlyKey) this.pause = { untilMs: performance.now() + retryAfterMs, why };
+    return { kind, why, retryAfterMs, holdsOnlyKey, mayBeMessage: retryAfterMs === 0 && !BUSY_STATUSES.has(status) };
   }
 }
 

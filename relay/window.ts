@@ -10,10 +10,12 @@ import type { MessageBatch, StoredMessage } from "../runtime/values/index.ts";
 type Origin = "new" | "reread" | "retry";
 
 export interface Pending {
-  readonly message: StoredMessage;
+  message: StoredMessage;
   readonly origin: Origin;
   /** Its share of the window: 1, or more for a large body. */
-  readonly weight: number;
+  weight: number;
+  /** Whether its body was dropped, and has to be read again for each request. Default: false. */
+  lacksBody?: boolean;
 }
 
 type Page = Pick<MessageBatch, "messages" | "through">;
@@ -105,6 +107,15 @@ export class Window {
     queue.splice(index, 1);
     if (queue.length === 0) this.queues.delete(name);
     this.forget(pending);
+  }
+
+  /** Drops the large body of a message that has failed, or a few such messages would fill the window for good. */
+  dropBody(pending: Pending): void {
+    const { message, origin, weight } = pending;
+    // A retry is parked, so no read of the topic returns it.
+    if (weight === 1 || origin === "retry" || this.byPosition.get(message.position) !== pending) return;
+    this.weights[origin] -= weight - 1;
+    Object.assign(pending, { message: { ...message, body: "" }, weight: 1, lacksBody: true });
   }
 
   /** If the window is full, evicts the messages that wait behind failing ones. */

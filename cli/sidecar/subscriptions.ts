@@ -16,6 +16,8 @@ export interface SubscriptionsOptions {
   /** The consumer's name, which all replicas of the application share. */
   readonly consumer: string;
   readonly atOnce: number | undefined;
+  /** Whether a message that keeps failing is parked, so that its key goes on without it. */
+  readonly parks: boolean;
   /** Lets the application tell the sidecar's requests from those of others. */
   readonly token: string;
   readonly coordinators: readonly string[];
@@ -44,7 +46,11 @@ export class Subscriptions {
   constructor(subscriptions: readonly Subscription[], options: SubscriptionsOptions) {
     const access = { headers: [["Nemcon-Token", options.token]] } as const;
     this.options = options;
-    this.routes = subscriptions.map(({ url, ...source }) => ({ source, target: openTarget(url, { source, access }) }));
+    const isAtOnce = options.atOnce !== undefined;
+    this.routes = subscriptions.map(({ url, ...source }) => ({
+      source,
+      target: openTarget(url, { source, access, isAtOnce }),
+    }));
   }
 
   /** May be called again after a stop. */
@@ -71,7 +77,7 @@ export class Subscriptions {
 
   /** Outwaits every failure but the application's own refusal of all events. */
   private async relay(client: ConnectedClient, source: Source, target: Target): Promise<void> {
-    const { consumer, atOnce, log } = this.options;
+    const { consumer, atOnce, parks, log } = this.options;
     const { signal } = this.stopped;
     const name = `The subscription ${source.participant}/${source.topic}`;
     const note = (text: string): void => log.warn(withoutTokens(`${name}: ${text}`));
@@ -79,7 +85,8 @@ export class Subscriptions {
     const onBegin = (): void => {
       if (logged === "") log.info(withoutTokens(`${name} delivers to ${target.address}`));
     };
-    const options = { source, consumer, attempts: ATTEMPTS, atOnce, signal, cut: this.cut.signal, note, onBegin };
+    const attempts = parks ? ATTEMPTS : Number.POSITIVE_INFINITY;
+    const options = { source, consumer, attempts, atOnce, signal, cut: this.cut.signal, note, onBegin };
     await this.register(new RemoteConsumer(client, source, consumer), name);
     await this.waitForPort(new URL(target.address), note);
     while (!signal.aborted)

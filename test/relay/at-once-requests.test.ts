@@ -210,3 +210,65 @@ test.each(["a stop", "a final answer"])("%s ends the relay while its participant
   await (cause === "a stop" ? relay.stop() : topic.cluster.until(relay.ended)).catch(() => undefined);
   expect(topic.cluster.isUp("shop")).toBe(false);
 });
+
+test("a relay whose receiver takes no connections hands the consumer to one that waits", async () => {
+  const topic = await openTopic();
+  const unreachable = { kind: "unavailable", why: "refused", isUnreachable: true } as const;
+  const down = topic.start({}, () => Promise.resolve(unreachable));
+  await topic.cluster.run(100);
+  topic.start();
+  await topic.send(["a", "a", "b"]);
+  await topic.cluster.run(9_000);
+  expect(topic.effects()).toEqual([]);
+  await topic.cluster.run(5_000);
+  expect([topic.effects().toSorted((a, b) => a - b), await down.stop()]).toEqual([[1, 2, 3], 0]);
+  topic.expectKeyOrder();
+});
+
+test("a receiver that answers now and then keeps its relay's reservation", async () => {
+  const topic = await openWatchedTopic();
+  topic.receiver.answer = () => ({ ...UNAVAILABLE, isUnreachable: topic.receiver.requests.length % 5 !== 0 });
+  await topic.send(["a"]);
+  topic.start();
+  await topic.cluster.run(60_000);
+  expect(topic.reservations()).toBe(1);
+});
+
+test("a Retry-After for one key lets the others pass, and that key waits for as long as it asks", async () => {
+  const topic = await openWatchedTopic();
+  const later = { ...UNAVAILABLE, retryAfterMs: 20_000, holdsOnlyKey: true };
+  topic.receiver.answer = ({ position }) => (position === 1 ? later : accepted);
+  await topic.send(upTo(300).map(String));
+  topic.start();
+  await topic.cluster.run(19_000);
+  expect([topic.effects().length, topic.requestsOf(1)]).toEqual([299, 1]);
+  await topic.cluster.run(2_000);
+  expect(topic.requestsOf(1)).toBe(2);
+});
+
+test("large messages that are refused do not fill the window, and are sent whole again", async () => {
+  const topic = await openWatchedTopic();
+  const large = "x".repeat(200_000);
+  const sizes = new Set<number>();
+  topic.receiver.answer = ({ json }) => (
+    sizes.add(json.length),
+    json.length > 9 ? { kind: "refused", why: "413" } : accepted
+  );
+  await topic.send(upTo(90).map(String), large);
+  topic.start({ attempts: 1 });
+  await topic.stream(6);
+  expect([topic.effects().length, (await topic.status()).parked, [...sizes]]).toEqual([12, 90, [large.length + 2, 1]]);
+});
+
+test("without parking, a key keeps its order through the outage of its shard, and the other keys go on", async () => {
+  const topic = await openWatchedTopic();
+  topic.receiver.answer = ({ key }) => (key === "" ? accepted : threw);
+  await topic.send(["a", "b", "a", "b"]);
+  topic.start({ attempts: Number.POSITIVE_INFINITY });
+  await topic.stream(150);
+  expect([topic.effects().length, await topic.parked()]).toEqual([300, []]);
+  topic.receiver.answer = () => accepted;
+  await topic.cluster.run(31_000);
+  expect(topic.effects()).toHaveLength(304);
+  topic.expectKeyOrder();
+});

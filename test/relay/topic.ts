@@ -69,12 +69,16 @@ export async function openTopic(lanes = 1) {
       for (let at = 0; at < keys.length; at += each)
         await commit(...keys.slice(at, at + each).map((key) => ({ message: { topic: "orders", key, body } })));
     },
-    start(options: Partial<CarryOptions> = {}) {
+    start(options: Partial<CarryOptions> = {}, own = deliver) {
       const notes: string[] = [];
       const [stopping, cutting] = [new AbortController(), new AbortController()];
       onTestFinished(() => stopping.abort());
       const usual = { source, consumer: "relay", attempts: 3, atOnce: 8, signal: stopping.signal, cut: cutting.signal };
-      const ended = carry(client, target, { ...usual, note: (text) => void notes.push(text), ...options });
+      const ended = carry(
+        client,
+        { ...target, deliver: own },
+        { ...usual, note: (text) => void notes.push(text), ...options },
+      );
       ended.catch(() => undefined);
       return { notes, ended, cut: () => cutting.abort(), stop: () => (stopping.abort(), cluster.until(ended)) };
     },

@@ -66,6 +66,7 @@ test("a receiver that is down is waited for", async () => {
   expect(await deliver()).toEqual({
     kind: "unavailable",
     why: expect.stringMatching(/\/in gave no answer/),
+    isUnreachable: true,
     mayBeMessage: false,
   });
 });
@@ -98,6 +99,17 @@ test("no lane sends before Retry-After is over", async () => {
       kind: "unavailable",
     });
   expect(got).toHaveLength(1);
+});
+
+test.each([
+  [503, 2],
+  [429, 1],
+])("with several requests at once, after a %i with Retry-After %i of two keys are sent", async (status, sent) => {
+  answer = { status, headers: { "retry-after": "86400" } };
+  const target = openTarget(`http://${host}/`, { source, isAtOnce: true });
+  const first = await target.deliver(messageAt(1), onlyLane, signal);
+  await target.deliver(messageAt(2), onlyLane, signal);
+  expect([first, got.length]).toMatchObject([{ holdsOnlyKey: sent === 2 }, sent]);
 });
 
 test("the event has the message's text, digit for digit", async () => {
