@@ -18,6 +18,7 @@ export const IMPLEMENTATIONS = [
   "spring",
   "rails",
   "laravel",
+  "go",
 ] as const;
 export type Implementation = (typeof IMPLEMENTATIONS)[number];
 

@@ -10,7 +10,7 @@ const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.m
 /** The first group that is complete names its members. */
 const GROUPS: [string, readonly Implementation[]][] = [
   ["everywhere", IMPLEMENTATIONS],
-  ["PostgreSQL", ["own", "branch", "sqlalchemy", "django", "shared", "spring", "rails", "laravel"]],
+  ["PostgreSQL", ["own", "branch", "sqlalchemy", "django", "shared", "spring", "rails", "laravel", "go"]],
   ["Node", ["own", "branch", "mysql"]],
   ["Python", ["sqlalchemy", "django", "shared"]],
   ["own route", ["own", "sqlalchemy", "django"]],
@@ -20,6 +20,7 @@ const GROUPS: [string, readonly Implementation[]][] = [
   ["Spring", ["spring"]],
   ["Rails", ["rails"]],
   ["Laravel", ["laravel"]],
+  ["Go", ["go"]],
 ];
 
 function whereOf(implementations: readonly Implementation[]): string {

@@ -73,7 +73,7 @@ const calls = fc
         request: "",
         remedy: "",
         cause: "booking",
-        in: ["own", "sqlalchemy", "django", "spring", "rails", "laravel"],
+        in: ["own", "sqlalchemy", "django", "spring", "rails", "laravel", "go"],
       },
     }),
   );

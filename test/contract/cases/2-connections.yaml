@@ -41,3 +41,11 @@ elsewhere:
     remedy: "use the request's own connection, or move the work after the commit"
     in: [rails, laravel]
     test: test/integration/databases/recipe-traps.test.ts
+  - request: "is open while the process sends a statement without a context, as by `db.Exec`"
+    remedy: "pass the request's context, or that of `Outside`"
+    in: [go]
+    test: test/system/packages/go/traps.test.ts
+  - request: "writes to a second enlisted database"
+    remedy: "move the write into `AfterCommit`"
+    in: [go]
+    test: test/system/packages/go/traps.test.ts

@@ -96,7 +96,7 @@ cases:
       request: asks for stronger isolation than its pool has
       remedy: set the option `isolation`, or the pool's level
       cause: isolation
-      in: [own, sqlalchemy, django, shared, spring, rails, laravel]
+      in: [own, sqlalchemy, django, shared, spring, rails, laravel, go]
   - case: repeatable read has no read skew (G-single)
     steps:
       [
@@ -186,4 +186,4 @@ cases:
       request: takes a lock and then reads, on a snapshot of PostgreSQL that is older than the code expects
       remedy: use read committed throughout, or accept the snapshot with the option `isolation`
       cause: isolation
-      in: [own, branch, sqlalchemy, django, shared, spring, rails, laravel]
+      in: [own, branch, sqlalchemy, django, shared, spring, rails, laravel, go]

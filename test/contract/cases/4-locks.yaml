@@ -79,7 +79,7 @@ cases:
       request: takes a lock for the session, by `pg_advisory_lock` or `GET_LOCK`
       remedy: use `pg_advisory_xact_lock`, or lock a row
       cause: advisory
-      in: [branch, mysql, shared, spring, rails, laravel]
+      in: [branch, mysql, shared, spring, rails, laravel, go]
   - case: a session's advisory lock outlasts an unlock in a transaction that is rolled back
     database: postgres
     steps:
@@ -99,7 +99,7 @@ cases:
       request: takes a lock for the session, by `pg_advisory_lock` or `GET_LOCK`
       remedy: use `pg_advisory_xact_lock`, or lock a row
       cause: advisory
-      in: [branch, mysql, shared, spring, rails, laravel]
+      in: [branch, mysql, shared, spring, rails, laravel, go]
   - case: a gap lock keeps a second booking out
     database: mysql
     steps:

@@ -19,7 +19,7 @@ cases:
       request: reads a table that another call of the same transaction has changed, in a service that can't share a session
       remedy: let the service [share one](../use/calls.md#flows), merge the calls, or set `independentCalls` (`independent_calls`) if they use different rows
       cause: booking
-      in: [own, sqlalchemy, django, spring, rails, laravel]
+      in: [own, sqlalchemy, django, spring, rails, laravel, go]
   - case: the later call has the first ticket
     steps: *booking
     calls: [2, 1]
@@ -40,7 +40,7 @@ cases:
 elsewhere:
   - request: "changes a table, and then reads it through a replica's pool or another pool without a ticket"
     remedy: "read that table through the pool that has written"
-    in: [own, sqlalchemy, django, shared]
+    in: [own, sqlalchemy, django, shared, go]
     test: test/integration/databases/enlist/isolation.test.ts
   - request: "calls a service of the same participant from within a local transaction, or leaves a local transaction idle for 3 seconds while another call waits"
     remedy: "make calls outside the local transaction"

@@ -7,7 +7,7 @@ cases:
       request: uses `NOTIFY` or `pg_notify`
       remedy: send a [message](../use/messaging.md)
       cause: NOTIFY|pg_notify
-      in: [spring, rails, laravel]
+      in: [spring, rails, laravel, go]
   - case: a notification that can't be recorded
     database: postgres
     steps: [a INSERT INTO seen VALUES (1), "a SELECT 1 FROM pg_catalog.pg_notify('jobs', 'a')"]
@@ -15,7 +15,7 @@ cases:
       request: uses a temporary table, or a [notification that can't be recorded](../use/brokers.md#what-cant-be-recorded), and has to be prepared
       remedy: use an ordinary table, or call `nemcon_notify.pg_notify`
       cause: NOTIFY|pg_notify
-      in: [own, branch, sqlalchemy, django, shared, spring, rails, laravel]
+      in: [own, branch, sqlalchemy, django, shared, spring, rails, laravel, go]
   - case: a statement that runs only outside of transactions
     database: postgres
     steps: [a INSERT INTO seen VALUES (1), a VACUUM seen]
@@ -80,3 +80,15 @@ elsewhere:
     remedy: "serve it without a ticket"
     in: [laravel]
     test: test/integration/databases/recipe-traps.test.ts
+  - request: "uses `COPY`, or sends `BEGIN` or `COMMIT` as text"
+    remedy: "use `INSERT`, and `BeginTx`"
+    in: [go]
+    test: test/system/packages/go/traps.test.ts
+  - request: "has a statement that goes on for a second after its context has ended"
+    remedy: "limit it by `SET LOCAL statement_timeout`"
+    in: [go]
+    test: test/system/packages/go/traps.test.ts
+  - request: "waits 3 seconds for a second connection in `Outside`"
+    remedy: "enlarge the pool, or move the statement into `AfterCommit`"
+    in: [go]
+    test: test/system/packages/go/traps.test.ts

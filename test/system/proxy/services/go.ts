@@ -1,13 +1,23 @@
-/** Builds the Go service of the proxy's tests. */
+/** Builds Go programs on the module in go/, such as the service of the proxy's tests. */
 
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { goOrms, type CommandLine } from "../../../support/orms.ts";
+import { fileURLToPath } from "node:url";
+import { runIn, type CommandLine } from "../../../support/orms.ts";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+
+/** Builds the folder's Go files, which may import the module, GORM, sqlx, pgx and lib/pq. @returns the program */
+export async function buildWithModule(folder: string): Promise<CommandLine> {
+  for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/orm/packages", file), join(folder, file));
+  const module = "nemcon.invalid/nemcon";
+  await runIn(folder, ["go", "mod", "edit", `-require=${module}@v0.0.0`, `-replace=${module}=${join(root, "go")}`]);
+  await runIn(folder, ["go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", "service", "."]);
+  return [join(folder, "service")];
+}
 
 export function buildGo(folder: string): Promise<CommandLine> {
   mkdirSync(folder, { recursive: true });
-  for (const file of ["joined.go", "proxied.go"])
-    cpSync(new URL(`../../../../examples/recipes/${file}`, import.meta.url), join(folder, file));
   cpSync(new URL("steps.go", import.meta.url), join(folder, "steps.go"));
-  return goOrms(folder);
+  return buildWithModule(folder);
 }

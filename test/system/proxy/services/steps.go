@@ -1,9 +1,10 @@
-// A service with GORM and the recipes: `service URL PORT`.
+// A service with GORM and the module: `service URL PORT`.
 // It knows the steps of ../chains.test.ts and ../spring-and-go.test.ts.
 package main
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,15 +19,16 @@ import (
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
 	"gorm.io/gorm/logger"
+	"nemcon.invalid/nemcon"
 )
 
-var errRollback = errors.New("the step ROLLBACK ends a nested transaction")
+var errRollback = errors.New("the step ROLLBACK ends a local transaction")
 
 func call(ctx context.Context, method, target string) error {
 	url, body, _ := strings.Cut(target, " ")
 	request, _ := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
-	response, err := Calls.Do(request)
+	response, err := nemcon.Calls.Do(request)
 	if err != nil {
 		return err
 	}
@@ -45,7 +47,7 @@ func runStep(tx *gorm.DB, response http.ResponseWriter, request *http.Request, s
 		status, _ := strconv.Atoi(rest)
 		response.WriteHeader(status)
 	case "REFUSE":
-		SetRollbackOnly(request.Context())
+		nemcon.SetRollbackOnly(request.Context())
 		http.Redirect(response, request, "/shop", http.StatusFound)
 	case "REDIRECT":
 		http.Redirect(response, request, "/shop", http.StatusFound)
@@ -76,7 +78,7 @@ func runStep(tx *gorm.DB, response http.ResponseWriter, request *http.Request, s
 	return nil
 }
 
-// runSteps runs the steps between BEGIN and ROLLBACK in a nested transaction.
+// runSteps runs the steps between BEGIN and ROLLBACK in a local transaction.
 func runSteps(tx *gorm.DB, response http.ResponseWriter, request *http.Request, steps []string) error {
 	for at, step := range steps {
 		if step == "BEGIN" {
@@ -96,22 +98,32 @@ func runSteps(tx *gorm.DB, response http.ResponseWriter, request *http.Request, 
 	return nil
 }
 
-func run(tx *gorm.DB, response http.ResponseWriter, request *http.Request) error {
-	var body struct{ Steps []string }
-	if err := json.NewDecoder(request.Body).Decode(&body); err != nil {
-		return err
+// handlerOn can't change a status that it has written, so an error after that is a panic.
+func handlerOn(db *gorm.DB) http.HandlerFunc {
+	return func(response http.ResponseWriter, request *http.Request) {
+		var body struct{ Steps []string }
+		err := json.NewDecoder(request.Body).Decode(&body)
+		if err == nil {
+			err = runSteps(db.WithContext(request.Context()), response, request, body.Steps)
+		}
+		if err != nil && response.Header().Get("Location") != "" {
+			panic(err)
+		}
+		if err != nil {
+			response.WriteHeader(http.StatusInternalServerError)
+		}
 	}
-	return runSteps(tx, response, request, body.Steps)
 }
 
 func main() {
-	db, err := gorm.Open(postgres.Open(os.Args[1]), &gorm.Config{Logger: logger.Discard})
+	pool, unopened := sql.Open("pgx", os.Args[1])
+	pool.SetMaxIdleConns(10)
+	enlisted := nemcon.Enlist(pool)
+	db, err := gorm.Open(postgres.New(postgres.Config{Conn: enlisted}), &gorm.Config{Logger: logger.Discard})
 	listener, refused := net.Listen("tcp", "127.0.0.1:"+os.Args[2])
-	if err = errors.Join(err, refused); err != nil {
+	if err = errors.Join(unopened, err, refused); err != nil {
 		panic(err)
 	}
-	pool, _ := db.DB()
-	pool.SetMaxIdleConns(10)
 	fmt.Println(os.Args[2])
-	panic(http.Serve(listener, Handle(db, run)))
+	panic(http.Serve(listener, nemcon.Middleware(enlisted)(handlerOn(db))))
 }

@@ -1,0 +1,3 @@
+module nemcon.invalid/nemcon
+
+go 1.23

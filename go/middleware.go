@@ -1,0 +1,115 @@
+package nemcon
+
+import (
+	"cmp"
+	"database/sql"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"regexp"
+	"runtime/debug"
+)
+
+const (
+	ticketHeader   = "Nemcon-Ticket"
+	contextHeader  = "Nemcon-Context"
+	failureHeader  = "Nemcon-Failure"
+	rollbackHeader = "Nemcon-Rollback"
+	libraryHeader  = "Nemcon-Library"
+)
+
+var transactionContext = regexp.MustCompile("^([0-9a-f]{32}|" + unproxied + ")$")
+
+// Middleware runs each request that has a ticket in one transaction of db, and holds its response back until that
+// transaction is prepared. A status of 500 or more, a panic, or a caller that disconnects rolls it back. A [Failure]
+// replaces the response by a 500.
+//
+// A request without a ticket only gets a context that db and [Calls] accept. Middleware panics unless db is from
+// [Enlist].
+func Middleware(db *sql.DB) func(http.Handler) http.Handler {
+	target := databaseOf(db)
+	return func(next http.Handler) http.Handler { return middleware{target, next} }
+}
+
+type middleware struct {
+	db   *database
+	next http.Handler
+}
+
+func (m middleware) ServeHTTP(response http.ResponseWriter, request *http.Request) {
+	name := request.Header.Get(contextHeader)
+	switch {
+	case partOf(request.Context()) != nil:
+		// A router around this one has the middleware too.
+		m.next.ServeHTTP(response, request)
+	case request.Header.Get(ticketHeader) != "":
+		m.serveJoined(response, request)
+	case transactionContext.MatchString(name) && !isSafe(request.Method):
+		answerFailure(response, request, refusal("This call is made within a transaction, and has no ticket, so it "+
+			"would commit alone. Send it to a --call port of the caller's sidecar, or give it the context none."))
+	default:
+		ctx := withScope(request.Context(), &scope{context: cmp.Or(name, noTransaction)})
+		m.next.ServeHTTP(response, request.WithContext(ctx))
+	}
+}
+
+func (m middleware) serveJoined(response http.ResponseWriter, request *http.Request) {
+	response.Header().Set(libraryHeader, "nemcon-go/"+Version)
+	joined, failure := join(request.Context(), m.db, request.Header.Get(ticketHeader))
+	if failure != nil {
+		answerFailure(response, request, failure)
+		return
+	}
+	held := holdResponse(response)
+	m.runPart(joined, held, request)
+	outcome := joined.outcome()
+	if outcome.failure != nil {
+		answerFailure(response, request, outcome.failure)
+		return
+	}
+	if outcome.isRollbackOnly {
+		held.sentHeader.Set(rollbackHeader, "always")
+	}
+	held.release()
+}
+
+func (m middleware) runPart(joined *part, held *heldResponse, request *http.Request) {
+	defer joined.close()
+	defer failOnPanic(joined)
+	name := request.Header.Get(contextHeader)
+	if name == "" || name == noTransaction {
+		name = unproxied
+	}
+	inner := request.WithContext(withScope(request.Context(), &scope{context: name, part: joined}))
+	m.next.ServeHTTP(held, inner)
+	held.WriteHeader(http.StatusOK)
+	if held.status < http.StatusInternalServerError {
+		joined.finish(held.status < http.StatusBadRequest)
+	}
+}
+
+// failOnPanic has a panic answered, since net/http would close the connection, which invites a repeat. A handler asks
+// for just that by http.ErrAbortHandler.
+func failOnPanic(joined *part) {
+	cause := recover()
+	if cause == http.ErrAbortHandler {
+		panic(cause)
+	}
+	if cause != nil {
+		stack := fmt.Errorf("panic: %v\n%s", cause, debug.Stack())
+		joined.fail(&Failure{Reason: "OPERATION_FAILED", Detail: "The handler has panicked.", cause: stack})
+	}
+}
+
+func answerFailure(response http.ResponseWriter, request *http.Request, failure *Failure) {
+	if failure.Reason != "CONFLICT" {
+		slog.ErrorContext(request.Context(), "nemcon: a request is rolled back", "method", request.Method,
+			"path", request.URL.Path, "reason", failure.Reason, "detail", failure.Detail, "cause", failure.cause)
+	}
+	response.Header().Set(failureHeader, failure.header())
+	if failure.isUnknownTicket {
+		response.WriteHeader(http.StatusBadRequest)
+	} else {
+		response.WriteHeader(http.StatusInternalServerError)
+	}
+}

@@ -1,0 +1,211 @@
+package nemcon
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"nemcon.invalid/nemcon/internal/sqltext"
+)
+
+const (
+	joinSQL = "SELECT nemcon.join_checked($1), txid_current(), current_setting('transaction_isolation')"
+	// knownTicketSQL tells a made-up ticket from one that is in use, which nemcon.join refuses with the same error.
+	knownTicketSQL = "SELECT EXISTS (SELECT FROM nemcon.tickets " +
+		"WHERE starts_with(hash, encode(sha256(convert_to($1, 'UTF8')), 'hex')))"
+
+	// Between these two, a statement fails where it would wait for a lock.
+	beginGuardSQL = "SAVEPOINT nemcon_guard; SELECT set_config('nemcon.lock_timeout', current_setting('lock_timeout'), " +
+		"true), set_config('lock_timeout', '1', true)"
+	endGuardSQL = "SELECT set_config('lock_timeout', current_setting('nemcon.lock_timeout'), true); RELEASE nemcon_guard"
+
+	rollbackTimeout = 5 * time.Second
+)
+
+// A postgresSession is a connection of the pool in a transaction that has joined.
+type postgresSession struct {
+	db         *database
+	connection *sql.Conn
+	prepareSQL string
+	number     int64 // The server's number of the transaction.
+	isolation  string
+	// mayBePrepared is also true if the answer to PREPARE was lost.
+	mayBePrepared bool
+}
+
+// A savepoint stands for a transaction of the application, and knows what would have ended with that.
+type savepoint struct {
+	name          string
+	outerSettings map[string]sql.NullString // The earlier values of its local settings.
+	hasCursors    bool
+}
+
+func joinPostgres(ctx context.Context, db *database, ticket string) (*postgresSession, *Failure) {
+	connection, err := db.borrow(ctx, func(real *sql.Conn) error {
+		_, err := real.ExecContext(ctx, "BEGIN")
+		if err != nil && ctx.Err() == nil {
+			// Nothing has happened yet, so another connection may try.
+			return errors.Join(driver.ErrBadConn, err)
+		}
+		return err
+	})
+	if connection == nil {
+		return nil, failureOf(ctx, err)
+	}
+	s := &postgresSession{db: db, connection: connection}
+	if err == nil {
+		// The server would refuse bytes that are no text, and not the ticket.
+		ticket = strings.ToValidUTF8(ticket, "?")
+		err = connection.QueryRowContext(ctx, joinSQL, ticket).Scan(&s.prepareSQL, &s.number, &s.isolation)
+	}
+	if err != nil {
+		defer s.close(ctx)
+		return nil, s.explainRefusedJoin(ctx, ticket, err)
+	}
+	return s, nil
+}
+
+func (s *postgresSession) explainRefusedJoin(ctx context.Context, ticket string, err error) *Failure {
+	failure := failureOf(ctx, err)
+	switch sqlState(err) {
+	case "3F000":
+		failure.Reason, failure.Detail = "TICKET_REFUSED", "No participant serves the database of the enlisted pool."
+	case "NC001":
+		// A repeated request must get a 5xx. After a 4xx its caller could commit the work of the first request.
+		isKnown := true
+		if s.exec(ctx, "ROLLBACK; BEGIN") == nil {
+			_ = s.connection.QueryRowContext(ctx, knownTicketSQL, ticket).Scan(&isKnown)
+		}
+		failure.isUnknownTicket = !isKnown
+	}
+	return failure
+}
+
+func (s *postgresSession) exec(ctx context.Context, text string, values ...any) error {
+	_, err := s.connection.ExecContext(ctx, text, values...)
+	return err
+}
+
+func (s *postgresSession) prepare(ctx context.Context) error {
+	s.mayBePrepared = true
+	return s.exec(ctx, s.prepareSQL)
+}
+
+// close ends the joined transaction, or the empty one that follows its PREPARE.
+func (s *postgresSession) close(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
+	defer cancel()
+	if s.exec(ctx, "ROLLBACK") != nil {
+		discard(s.connection)
+	}
+	_ = s.connection.Close()
+}
+
+func (s *postgresSession) set(ctx context.Context, point *savepoint, isReadOnly bool) error {
+	if isReadOnly {
+		return s.exec(ctx, "SAVEPOINT "+point.name+"; SET TRANSACTION READ ONLY")
+	}
+	return s.exec(ctx, "SAVEPOINT "+point.name)
+}
+
+// remember notes what a statement is about to create that a released savepoint would keep.
+func (s *postgresSession) remember(ctx context.Context, point *savepoint, facts sqltext.Facts, names []string) error {
+	point.hasCursors = point.hasCursors || facts.Has("declare")
+	for _, name := range names {
+		if _, isKnown := point.outerSettings[name]; isKnown {
+			continue
+		}
+		var value sql.NullString
+		err := s.connection.QueryRowContext(ctx, "SELECT current_setting($1, true)", name).Scan(&value)
+		if sqlState(err) == "25P02" {
+			// The transaction is aborted, so the statement fails too.
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if point.outerSettings == nil {
+			point.outerSettings = map[string]sql.NullString{}
+		}
+		point.outerSettings[name] = value
+	}
+	return nil
+}
+
+func (s *postgresSession) release(ctx context.Context, point *savepoint) error {
+	for _, name := range slices.Sorted(maps.Keys(point.outerSettings)) {
+		if err := s.exec(ctx, "SELECT set_config($1, $2, true)", name, point.outerSettings[name]); err != nil {
+			return err
+		}
+	}
+	if point.hasCursors {
+		return s.exec(ctx, "CLOSE ALL; RELEASE "+point.name)
+	}
+	return s.exec(ctx, "RELEASE "+point.name)
+}
+
+func (s *postgresSession) rollBack(ctx context.Context, point *savepoint) error {
+	return s.exec(ctx, fmt.Sprintf("ROLLBACK TO %s; RELEASE %[1]s", point.name))
+}
+
+// send indents the statement. pgx keeps prepared statements by their text, on each connection. After one has become
+// stale, the new text makes all connections prepare theirs again, so that a rerun succeeds on any of them.
+func (s *postgresSession) send(ctx context.Context, given statement, _ sqltext.Facts) (*answer, error) {
+	text := strings.Repeat(" ", int(s.db.stalePlans.Load())) + given.text
+	var (
+		result answer
+		err    error
+	)
+	if given.wantsRows {
+		result.rows, err = holdRows(s.connection.QueryContext(ctx, text, given.values...))
+	} else {
+		result.counts, err = countsOf(s.connection.ExecContext(ctx, text, given.values...))
+	}
+	if isStalePlan(err) {
+		s.db.stalePlans.Add(1)
+	}
+	return &result, err
+}
+
+// sendGuarded is for a statement that overwrites rows after a read without a lock. If another transaction holds such a
+// row, the value may stem from before that transaction's write.
+func (s *postgresSession) sendGuarded(ctx context.Context, given statement, facts sqltext.Facts) (*answer, error) {
+	if err := s.exec(ctx, beginGuardSQL); err != nil {
+		return nil, err
+	}
+	result, err := s.send(ctx, given, facts)
+	if err == nil {
+		return result, s.exec(ctx, endGuardSQL)
+	}
+	// The server reports a timeout that ends between two waits as a cancellation.
+	if state := sqlState(err); state != "55P03" && state != "57014" {
+		return nil, err
+	}
+	if err := s.rollBack(ctx, &savepoint{name: "nemcon_guard"}); err != nil {
+		return nil, err
+	}
+	// This run waits, so that the rerun follows the holder's decision. If it changes no row, a version column has noticed.
+	result, err = s.send(ctx, given, facts)
+	if err != nil || (facts.CountsChanges() && result.isEmpty()) {
+		return result, err
+	}
+	return nil, lostUpdate{facts.Overwrites[0]}
+}
+
+// hasCommitted asks the server for the decision, so a callee needs no coordinator, and the commit is visible by then.
+// The status is NULL while the transaction is undecided.
+func (s *postgresSession) hasCommitted(ctx context.Context) (status sql.NullBool, err error) {
+	const question = "SELECT CASE txid_status($1) WHEN 'in progress' THEN NULL WHEN 'committed' THEN true ELSE false END"
+	err = s.db.pool.QueryRowContext(ctx, question, s.number).Scan(&status)
+	if sqlState(err) == "22023" {
+		// The server has not reached this number, so a failover has lost the part.
+		return sql.NullBool{Valid: true}, nil
+	}
+	return status, err
+}

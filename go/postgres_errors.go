@@ -1,0 +1,109 @@
+package nemcon
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"io"
+	"net"
+	"reflect"
+	"strings"
+)
+
+// A serverError is an error that PostgreSQL has reported, as pgx and lib/pq pass it on.
+type serverError interface {
+	error
+	SQLState() string
+}
+
+// A lostUpdate is the guard's error. To the application it looks like a serialization failure.
+type lostUpdate struct{ table string }
+
+func (lostUpdate) SQLState() string { return "40001" }
+
+func (e lostUpdate) Error() string {
+	return "The request has read without a lock, and would overwrite a row of " + e.table +
+		" that an undecided transaction held."
+}
+
+// sqlState returns "" for an error that is not from the server.
+func sqlState(err error) string {
+	var reported serverError
+	if !errors.As(err, &reported) {
+		return ""
+	}
+	return reported.SQLState()
+}
+
+// serverField returns a field that the errors of both drivers have, and for which neither has a method.
+func serverField(err error, name string) string {
+	var reported serverError
+	if !errors.As(err, &reported) {
+		return ""
+	}
+	fields := reflect.Indirect(reflect.ValueOf(reported))
+	if fields.Kind() != reflect.Struct || fields.FieldByName(name).Kind() != reflect.String {
+		return ""
+	}
+	return fields.FieldByName(name).String()
+}
+
+// isFatal reports whether the error of an application's statement fails the part, even if the handler catches it.
+func isFatal(err error) bool {
+	return isConflict(err) || isStalePlan(err) || isOutage(err) || needsOwnTransaction(err)
+}
+
+func isConflict(err error) bool { return sqlState(err) == "40001" || sqlState(err) == "40P01" }
+
+func needsOwnTransaction(err error) bool { return sqlState(err) == "25001" || sqlState(err) == "2D000" }
+
+// isStalePlan reports whether a prepared statement would return other columns than before. The name of the server's
+// function does not depend on its language, as the message does.
+func isStalePlan(err error) bool {
+	return sqlState(err) == "0A000" && serverField(err, "Routine") == "RevalidateCachedQuery"
+}
+
+func isOutage(err error) bool {
+	var broken *net.OpError
+	return strings.HasPrefix(sqlState(err), "57P0") || (strings.HasPrefix(sqlState(err), "08") && sqlState(err) != "08P01") ||
+		errors.As(err, &broken) || errors.Is(err, driver.ErrBadConn) || errors.Is(err, sql.ErrConnDone) ||
+		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
+}
+
+// withoutRetry hides driver.ErrBadConn, for which database/sql would send the statement again.
+func withoutRetry(err error) error {
+	if errors.Is(err, driver.ErrBadConn) {
+		return errors.New("nemcon: the request has lost its connection: " + err.Error())
+	}
+	return err
+}
+
+// failureOf is for a fatal error, or for any error of nemcon's own statements. It takes the request's context.
+func failureOf(ctx context.Context, err error) *Failure {
+	failure := &Failure{Reason: "OPERATION_FAILED", cause: withoutRetry(err)}
+	state, message := sqlState(err), strings.TrimPrefix(serverField(err, "Message"), "nemcon: ")
+	var guarded lostUpdate
+	switch {
+	case ctx.Err() != nil:
+		failure.Detail = "The request's context has ended, as when its caller disconnects."
+	case errors.As(err, &guarded):
+		failure.Reason, failure.Detail = "CONFLICT", guarded.Error()
+	case isConflict(err):
+		failure.Reason, failure.Detail = "CONFLICT", "The request failed with "+state+"."
+	case isStalePlan(err):
+		failure.Reason, failure.Detail = "CONFLICT", "A table has changed since a statement was prepared."
+	case state == "" || isOutage(err):
+		failure.Reason, failure.Detail = "RESOURCE_FAILED", "The request has no connection to its database."
+	case state == "NC004":
+		failure.Reason, failure.Detail = "INVALID_REQUEST", message
+	case strings.HasPrefix(state, "NC"):
+		failure.Reason, failure.Detail = "TICKET_REFUSED", message
+	case needsOwnTransaction(err), state == "0A000":
+		// These messages name the statement, and have no data.
+		failure.Reason, failure.Detail = "INVALID_REQUEST", "PostgreSQL refuses this under a ticket ("+state+"): "+message
+	default:
+		failure.Detail = "The request failed with " + state + "."
+	}
+	return failure
+}

@@ -1,0 +1,90 @@
+package nemcon
+
+import (
+	"database/sql"
+	"database/sql/driver"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"nemcon.invalid/nemcon/internal/sqltext"
+)
+
+// isolations has the name under which the server runs each level.
+var isolations = map[sql.IsolationLevel]string{
+	sql.LevelReadUncommitted: "read committed",
+	sql.LevelReadCommitted:   "read committed",
+	sql.LevelRepeatableRead:  "repeatable read",
+	sql.LevelSnapshot:        "repeatable read",
+	sql.LevelSerializable:    "serializable",
+}
+
+func (s *postgresSession) level() string {
+	return strings.Replace(s.isolation, "uncommitted", "committed", 1)
+}
+
+// admitIsolation also refuses a weaker level, whose code expects a new snapshot after each lock.
+func (s *postgresSession) admitIsolation(wanted sql.IsolationLevel) *Failure {
+	if wanted == sql.LevelDefault || isolations[wanted] == s.level() {
+		return nil
+	}
+	return refusal(fmt.Sprintf("A local transaction asks for the isolation level %s, and the request runs at %s. "+
+		"Set default_transaction_isolation in the pool's address.", strings.ToLower(wanted.String()), s.isolation))
+}
+
+// admit refuses what can't wait for the decision. It returns the names of the statement's local settings.
+func (s *postgresSession) admit(facts sqltext.Facts, values []any, isInTransaction bool) ([]string, *Failure) {
+	calls := func(prefixes ...string) bool {
+		return slices.ContainsFunc(facts.Calls, func(name string) bool {
+			return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		})
+	}
+	var detail string
+	switch {
+	case facts.Control != "":
+		detail = facts.Control + " can't be sent as text under a ticket. Use BeginTx, and the methods of its result."
+	case len(facts.Savepoints) > 0 && !isInTransaction:
+		detail = "A savepoint needs a local transaction. Send the statement on the result of BeginTx."
+	case facts.Has("notify"), calls("pg_notify"):
+		detail = "PostgreSQL can't prepare a NOTIFY or pg_notify. Move it into nemcon.AfterCommit, or send a message."
+	case facts.Has("copy"):
+		detail = "COPY can't be sent under a ticket. Use INSERT."
+	case facts.Has("lock") && s.level() != "read committed":
+		detail = "LOCK TABLE needs the isolation level read committed, since the snapshot is older than the lock."
+	case calls("pg_advisory_lock", "pg_try_advisory_lock"):
+		detail = "A session's advisory lock would end before the decision. Use pg_advisory_xact_lock."
+	case calls("nemcon.join"):
+		detail = "The request joins a second time, as by Joined or Handle of a copied recipe. " +
+			"Delete joined.go and proxied.go, which this module replaces."
+	default:
+		return localSettings(facts.Settings, values)
+	}
+	return nil, refusal(detail)
+}
+
+func localSettings(settings []sqltext.Setting, values []any) (names []string, _ *Failure) {
+	for _, setting := range settings {
+		name, isLocal := textOf(setting.Name, values), textOf(setting.IsLocal, values)
+		if slices.Contains([]string{"false", "f", "off", "no", "n", "0"}, isLocal) {
+			continue
+		}
+		if name == "" || isLocal == "" {
+			return nil, refusal("Under a ticket, set_config needs a constant or a parameter for its name and is_local.")
+		}
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+// textOf returns an argument in lower case, and "" if it is not known before the statement runs.
+func textOf(argument sqltext.Argument, values []any) string {
+	if argument.Parameter == 0 || argument.Parameter > len(values) {
+		return strings.ToLower(argument.Constant)
+	}
+	value, err := driver.DefaultParameterConverter.ConvertValue(values[argument.Parameter-1])
+	if kind := reflect.ValueOf(value).Kind(); err != nil || (kind != reflect.String && kind != reflect.Bool) {
+		return ""
+	}
+	return strings.ToLower(fmt.Sprint(value))
+}

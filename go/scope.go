@@ -1,0 +1,43 @@
+package nemcon
+
+import "context"
+
+// These values of the header Nemcon-Context name no request. The sidecar refuses a call with the second.
+const (
+	noTransaction = "none"
+	unproxied     = "unproxied"
+)
+
+// A scope is what a context knows of its request.
+type scope struct {
+	context string // The value of Nemcon-Context for its calls.
+	part    *part  // It is nil without a ticket.
+	beside  *part  // The part of the request that has called Outside, if there is one.
+}
+
+type scopeKey struct{}
+
+func withScope(ctx context.Context, current *scope) context.Context {
+	return context.WithValue(ctx, scopeKey{}, current)
+}
+
+// scopeOf returns nil for a context that stems neither from a request nor from Outside.
+func scopeOf(ctx context.Context) *scope {
+	current, _ := ctx.Value(scopeKey{}).(*scope)
+	return current
+}
+
+func partOf(ctx context.Context) *part {
+	if current := scopeOf(ctx); current != nil {
+		return current.part
+	}
+	return nil
+}
+
+// holder returns the part of the scope's request, also from within Outside.
+func (s *scope) holder() *part {
+	if s.part != nil {
+		return s.part
+	}
+	return s.beside
+}

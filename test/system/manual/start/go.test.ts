@@ -1,0 +1,21 @@
+import { onTestFinished, test } from "vitest";
+import { isMissing, startServer } from "../../../support/database-servers.ts";
+import { StartPage } from "./start-page.ts";
+
+test.skipIf(isMissing("postgres"))(
+  "the start page for Go commits an order, and aborts another",
+  { timeout: 600_000 },
+  async () => {
+    const postgres = await startServer("postgres");
+    onTestFinished(() => postgres.close());
+    const page = await StartPage.open("docs/start/go.md", ["go"], [7501, 8000, 8001, 8080]);
+    await page.terminal.run(`export POSTGRES=${postgres.urlOf("postgres").replace(/\/postgres$/, "")}`);
+    await page.run("go mod init");
+    await page.run("CREATE DATABASE");
+    await page.save("stock/main.go");
+    await page.save("orders/main.go");
+    await page.start("nemcon coordinator", [8000, 8001, 8080]);
+    await page.expectOutput("curl");
+    await page.expectRows("SELECT * FROM");
+  },
+);

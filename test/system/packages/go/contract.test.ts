@@ -1,0 +1,34 @@
+/** The contract in the module for Go, on both of its drivers. */
+
+import { describe, expect, test } from "vitest";
+import { caseNamed, rules } from "../../../contract/cases.ts";
+import { testRaces } from "../../../contract/races.ts";
+import { describeContract, sharedStages } from "../../../contract/suite.ts";
+import { inSoak } from "../../../support/counts.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { DRIVERS, sharedService } from "./service.ts";
+
+const FIRST_CASES = rules.map((rule) => ({ ...rule, cases: rule.cases.slice(0, 3) }));
+
+describe.skipIf(isMissing("postgres"))("Go", () => {
+  const [stages, start] = [sharedStages("postgres"), sharedService()];
+
+  describe.for(DRIVERS)("on the driver %s", (driver) => {
+    const stage = stages(`go${driver}`, (url) => start(driver, url), { outbox: "outbox" });
+    describeContract(stage, "go", driver === "pgx" || inSoak ? rules : FIRST_CASES);
+    testRaces(stage, "go");
+  });
+
+  describe("without the guard", () => {
+    const stage = stages("gounguarded", async (url) => {
+      const puppet = await start("pgx", url);
+      return { ...puppet, origin: `${puppet.origin}/unguarded` };
+    });
+
+    test("an overwrite waits its turn, and is no conflict", async () => {
+      const given = caseNamed("a value is read and written back after another request has answered");
+      const { played, tables } = await stage().run(given, [1, 2]);
+      expect([played.map(({ runs }) => runs), tables["stock"]![0]]).toEqual([[1, 1], "1,9,0"]);
+    });
+  });
+});

@@ -1,0 +1,30 @@
+/** The program of service/, with the contract's puppet in it. */
+
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { startPuppet, type Puppet } from "../../../contract/puppet.ts";
+import { shared } from "../../../orm/shared.ts";
+import { buildWithModule } from "../../proxy/services/go.ts";
+
+/** The names under which pgx and lib/pq register. */
+export const DRIVERS = ["pgx", "postgres"] as const;
+export type Driver = (typeof DRIVERS)[number];
+
+/** Builds the program once for a file's tests. @returns what starts it */
+export function sharedService() {
+  const built = shared("go-service", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "nemcon-go-"));
+    cpSync(new URL("service/", import.meta.url), directory, { recursive: true });
+    cpSync(new URL("../../../contract/puppets/puppet.go", import.meta.url), join(directory, "puppet.go"));
+    return {
+      directory,
+      command: await buildWithModule(directory),
+      close: () => rmSync(directory, { recursive: true }),
+    };
+  });
+  return (driver: Driver, url: string, { poolSize = 0, env = {} } = {}): Promise<Puppet> => {
+    const address = `${url}${url.includes("?") ? "&" : "?"}sslmode=disable`;
+    return startPuppet([...built().command, driver, address, String(poolSize)], built().directory, env);
+  };
+}
