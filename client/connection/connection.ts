@@ -20,6 +20,7 @@ import {
 import { NemconError } from "../../runtime/errors/index.ts";
 import { setTraceContext, type TraceContext } from "../../runtime/trace-context/index.ts";
 import { isStreamed, STREAMED_REQUEST_BYTES, type Method } from "../../service/grpc/index.ts";
+import { firstReady } from "./attempts.ts";
 import { CallStream } from "./call-stream.ts";
 
 export interface OpenConnection {
@@ -48,8 +49,6 @@ export interface OpenConnection {
  */
 export type Dial = (address: string, signal: AbortSignal) => Promise<OpenConnection | null>;
 
-/** The timeout of an attempt to connect, in milliseconds. */
-const CONNECT_MS = 5_000;
 /** How long after a stream of calls was not answered another one is tried, in milliseconds. */
 const TRY_AGAIN_MS = 10_000;
 /** How many bytes a server may send on a stream before the client has read them. */
@@ -78,19 +77,16 @@ export function grpcDial(security: Security = environmentSecurity(), mostCalls =
     const openDirect = inProcess.get(address);
     if (openDirect !== undefined) return openDirect();
     const { credentials, options } = channelTo(address, security);
-    const client = new GrpcClient(targetOf(address), credentials, {
-      ...channelOptions,
-      ...options,
-      "grpc.keepalive_time_ms": defaultKeepalive.timeMs,
-      "grpc.keepalive_timeout_ms": defaultKeepalive.timeoutMs,
-      "grpc-node.flow_control_window": FLOW_CONTROL_BYTES,
-    });
-    const giveUp = (): void => client.close();
-    signal.addEventListener("abort", giveUp);
-    const ready = await isReady(client);
-    signal.removeEventListener("abort", giveUp);
-    if (ready) return new GrpcConnection(client, mostCalls);
-    client.close();
+    const attempt = (): GrpcClient =>
+      new GrpcClient(targetOf(address), credentials, {
+        ...channelOptions,
+        ...options,
+        "grpc.keepalive_time_ms": defaultKeepalive.timeMs,
+        "grpc.keepalive_timeout_ms": defaultKeepalive.timeoutMs,
+        "grpc-node.flow_control_window": FLOW_CONTROL_BYTES,
+      });
+    const client = await firstReady(attempt, signal);
+    if (client !== null) return new GrpcConnection(client, mostCalls);
     const trouble = signal.aborted ? "" : await troubleWithTls(...hostAndPort(address), security.identity);
     if (trouble !== "")
       throw new NemconError("COORDINATOR_UNREACHABLE", `No connection to the coordinator at ${address}. ${trouble}`, {
@@ -187,19 +183,4 @@ class GrpcConnection implements OpenConnection {
     this.triedMs = performance.now();
     this.calls = new CallStream(this.duplex(services.coordinator.CallStream));
   }
-}
-
-/** Resolves to false when the first attempt fails: gRPC itself would go on trying, with its own back-off. */
-function isReady(client: GrpcClient): Promise<boolean> {
-  const channel = client.getChannel();
-  const untilMs = Date.now() + CONNECT_MS;
-  return new Promise((resolve) => {
-    const look = (): void => {
-      const state = channel.getConnectivityState(true);
-      if (state === connectivityState.READY) resolve(true);
-      else if (state === connectivityState.TRANSIENT_FAILURE || state === connectivityState.SHUTDOWN) resolve(false);
-      else channel.watchConnectivityState(state, untilMs, (late) => (late === undefined ? look() : resolve(false)));
-    };
-    look();
-  });
 }
