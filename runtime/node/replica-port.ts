@@ -9,6 +9,7 @@ import { POOL } from "../values/index.ts";
 import { listen, type Listening } from "./listening.ts";
 import { replicaMetrics } from "./metrics.ts";
 import type { MeasuredHttpHost, NodeParts } from "./node.ts";
+import { awaitParity } from "./parity.ts";
 import type { PortOptions, RunningPort } from "./port.ts";
 import { ReplicaNodes, type PresentNode, type ReplicableNode, type ReplicaHost, type RoutedNode } from "./replica.ts";
 import { systemScheduler } from "./system.ts";
@@ -147,9 +148,14 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     await endAll(this.neighbours.map(({ replica }) => replica.compareLocal()));
     await main.replica.start();
     await endAll(this.neighbours.map(({ replica }) => replica.start()));
-    this.hasStarted = true;
-    void tryTakeovers(() => this.all, prepared.replication.config.times.leaseMs, prepared.log, this.stopping.signal);
-    this.onLook();
+    const { leaseMs } = prepared.replication.config.times;
+    const participants = (): readonly ReplicaNodes<NodeParts>[] =>
+      prepared.role === "participant" ? this.all : this.neighbours;
+    void awaitParity(participants, leaseMs, prepared.log, this.stopping.signal).then(() => {
+      this.hasStarted = !this.isStopping;
+      if (this.hasStarted) this.onLook();
+    });
+    void tryTakeovers(() => this.all, leaseMs, prepared.log, this.stopping.signal);
     const { address, localAddress } = server;
     const running = { address, localAddress, ready: this.ready.promise, close: () => this.close() };
     return { running, own: () => main.named("") };
@@ -160,7 +166,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     this.nodes.splice(0, this.nodes.length, ...this.main.nodes, ...beside);
   }
 
-  /** Neighbours count only until they have read their logs: clients can go on without one of the participants. */
+  /** Neighbours count only for the start: afterwards clients can go on without one of the participants. */
   onLook(): void {
     const isReady = this.hasStarted && this.main.isReady;
     // Requests for a participant go through coordinators, which say what is away.

@@ -47,6 +47,8 @@ export class Handover {
   private readonly checking = new Set<string>();
   /** By holder, when this replica last found that it would serve no better. */
   private readonly declined = new Map<string, number>();
+  /** By holder, its last plea. */
+  private readonly pleas = new Map<string, { readonly atMs: number; readonly lacks: readonly string[] }>();
   private readonly unsent: string[] = [];
 
   constructor(options: HandoverOptions) {
@@ -70,6 +72,11 @@ export class Handover {
     return this.declined.has(holder);
   }
 
+  /** What another holder has lately said that it lacks. A holder that lacks nothing is silent. */
+  lackedBy(holder: string): readonly string[] {
+    return this.pleas.get(holder)?.lacks ?? [];
+  }
+
   /**
    * To be called after each look at the store.
    *
@@ -83,12 +90,15 @@ export class Handover {
     if (own !== this.own) [this.own, this.ownSinceMs, this.offers, this.lacking] = [own, nowMs, null, []];
     if (this.offers !== null && isOld(this.offers.lastMs)) this.offers = null;
     for (const [holder, atMs] of this.declined) if (isOld(atMs)) this.declined.delete(holder);
+    for (const [holder, { atMs }] of this.pleas) if (isOld(atMs)) this.pleas.delete(holder);
     for (const text of store.takeNotices()) {
       if (own !== null && this.lacking.length > 0 && noticeIn(text, own)?.kind === "offer")
         this.offers = { firstMs: this.offers?.firstMs ?? nowMs, lastMs: nowMs };
       for (const { holder } of others) {
         const notice = noticeIn(text, holder);
-        if (notice?.kind === "plea") this.checkFor(holder, () => this.answer(holder, notice));
+        if (notice?.kind !== "plea") continue;
+        this.pleas.set(holder, { atMs: nowMs, lacks: notice.lacks });
+        this.checkFor(holder, () => this.answer(holder, notice));
       }
     }
     if (own !== null && this.isDue) this.declined.set(own, nowMs);

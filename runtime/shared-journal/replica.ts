@@ -164,6 +164,13 @@ export class Replica {
     return this.isLocalCompared ? "compared" : "uncompared";
   }
 
+  /** The other process that serves this participant, and does not say that it lacks its database; null: there is none. */
+  get soundHolder(): string | null {
+    const head = this.heads.find(({ name }) => name === this.options.node);
+    if (head === undefined || this.held.size > 0 || head.free !== null || head.state !== "active") return null;
+    return this.handover.lackedBy(head.holder).some((need) => need.startsWith("database")) ? null : head.address;
+  }
+
   /** Whether this is the secret of a name that it holds. */
   holds(holder: string): boolean {
     return this.held.values().some((each) => each.holder.id === holder);

@@ -33,6 +33,7 @@ async function setUp() {
   return { postgres, group: replicas(), serve, journal: ["--journal", postgres.urlOf("journal")] };
 }
 
+const readinessOf = async ({ address }: ReplicaProcess) => (await fetch(`http://${address}/readyz`)).status;
 const restoreIn = (directory: string) => ["--directory", directory, "--restore", "--reason=drill", "--yes"];
 
 describe.skipIf(isMissing("postgres"))("one process for several databases", () => {
@@ -138,20 +139,41 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     await first.start();
     await group.commit(first.address, "before", "stock");
     await postgres.sql("", "ALTER ROLE stock NOLOGIN");
-    await second.start();
+    const started = second.start();
     await shows(new RegExp(`${second.address} would fail to take over stock`));
+    await group.until("the log says why", () =>
+      second.stderr.includes(`can't serve stock as the one at ${first.address}`),
+    );
+    expect([await readinessOf(first), await readinessOf(second)]).toEqual([200, 503]);
     expect(await second.metric(String.raw`nemcon_takeover_ready\{.*name="stock"\}`)).toBe(0);
     await postgres.sql("", "ALTER ROLE stock LOGIN", "ALTER ROLE keeper NOLOGIN");
     await shows(/would fail to take over coordinator/);
+    expect(await started).toBe(true);
     await postgres.sql("", "ALTER ROLE keeper LOGIN");
     await shows(/^$/);
     await second.kill();
     await shows(/^Only the process at \S+ is left$/);
     await postgres.create("other", "SELECT 1");
     const wrong = await group.add("wrong", "serve", `orders=${postgres.urlOf("other")}`, ...journal);
-    await wrong.start();
+    void wrong.start();
     await shows(/would fail to take over orders,Only the process at \S+ can serve stock$/);
+    expect(await readinessOf(wrong)).toBe(503);
   }, 240_000);
+
+  test("is ready beside a running one that has lost the same database, and stays ready when it loses one", async () => {
+    const { postgres, group, serve, journal } = await setUp();
+    const [first, second] = [
+      await group.add("first", ...serve, ...journal),
+      await group.add("second", ...serve, ...journal),
+    ];
+    await first.start();
+    await group.commit(first.address, "before", "stock");
+    const endSessions = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = 'stock'";
+    await postgres.sql("", "ALTER DATABASE stock ALLOW_CONNECTIONS false", endSessions);
+    expect(await second.start(), second.stderr).toBe(true);
+    expect([await readinessOf(first), await readinessOf(second)]).toEqual([200, 200]);
+    await group.commit(second.address, "beside", "orders");
+  });
 
   test("goes on beside a retired database, restores without it, and parks the messages that waited", async () => {
     const { group, serve, journal } = await setUp();
