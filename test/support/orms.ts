@@ -10,13 +10,14 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { delimiter, join } from "node:path";
+import { delimiter, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { serversFolder } from "./conda.ts";
@@ -120,10 +121,25 @@ export async function goOrms(folder: string): Promise<CommandLine> {
   return [join(folder, "service")];
 }
 
-/** Compiles Java files of the folder with Spring, Hibernate and pgJDBC. @returns what runs one of their classes */
-export async function javaOrms(folder: string, files: readonly string[]): Promise<CommandLine> {
+/** @returns the class path of Spring Boot, Hibernate, MyBatis and pgJDBC */
+async function javaLibraries(): Promise<string> {
   const install = ["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies"] as const;
-  const path = [folder, join(await installed("java", ["pom.xml"], install), "target", "dependency", "*")];
-  await runIn(folder, ["javac", "-proc:none", "-cp", path.join(delimiter), ...files]);
-  return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path.join(delimiter)];
+  return join(await installed("java", ["pom.xml"], install), "target", "dependency", "*");
+}
+
+/** @returns a folder with the classes and resources of java/, which javac builds faster than Maven does */
+export async function javaStarter(): Promise<string> {
+  const sources = join(root, "java", "src", "main");
+  const files = readdirSync(sources, { recursive: true, encoding: "utf8" }).filter((file) => extname(file) !== "");
+  const compile = `javac ${QUICK_JAVAC} -proc:none -parameters -cp '${await javaLibraries()}' -d resources java/*/*/*.java`;
+  return join(await installed("starter", files.toSorted(), ["sh", "-c", compile], sources), "resources");
+}
+
+const QUICK_JAVAC = "-J-XX:TieredStopAtLevel=1";
+
+/** Compiles Java files of the folder with Spring and its libraries. @returns what runs one of their classes */
+export async function javaOrms(folder: string, files: readonly string[], hasStarter = true): Promise<CommandLine> {
+  const path = [folder, await javaLibraries(), ...(hasStarter ? [await javaStarter()] : [])].join(delimiter);
+  await runIn(folder, ["javac", QUICK_JAVAC, "-proc:none", "-cp", path, ...files]);
+  return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path];
 }

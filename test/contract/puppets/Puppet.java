@@ -10,18 +10,68 @@ import javax.sql.DataSource;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.context.ApplicationEventPublisher;
+import org.springframework.core.NestedExceptionUtils;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.*;
+import org.springframework.transaction.*;
+import org.springframework.transaction.event.*;
+import org.springframework.transaction.support.*;
 import org.springframework.web.bind.annotation.*;
-// PAGE: class NemconFilter
 
-/** The contract's puppet for Spring Boot. It makes the calls of JDBC that Spring's transaction managers make. */
+/** The contract's puppet for Spring Boot. Each connection has a transaction manager of its own. */
 @SpringBootApplication(excludeName = "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration")
 @RestController
 public class Puppet {
+  record AfterCommit(String sql) {}
+
+  record OnAbort(String sql) {}
+
   @Autowired DataSource source;
+  @Autowired TransactionTemplate transactions;
+  @Autowired ApplicationEventPublisher events;
+
+  @TransactionalEventListener
+  public void follow(AfterCommit event) {
+    new JdbcTemplate(source).execute(event.sql());
+  }
+
+  @TransactionalEventListener(phase = TransactionPhase.AFTER_ROLLBACK)
+  public void follow(OnAbort event) {
+    new JdbcTemplate(source).execute(event.sql());
+  }
+
+  /** A connection that the steps name, with its open transaction. */
+  static class Session {
+    final Connection db;
+    final PlatformTransactionManager manager;
+    TransactionStatus open;
+
+    Session(Connection db) {
+      this.db = db;
+      manager = new DataSourceTransactionManager(new SingleConnectionDataSource(db, true));
+    }
+
+    void begin(String sql) {
+      var definition = new DefaultTransactionDefinition();
+      definition.setReadOnly(sql.endsWith("READ ONLY"));
+      var level = sql.split("ISOLATION LEVEL ");
+      if (level.length > 1) definition.setIsolationLevelName("ISOLATION_" + level[1].replace(' ', '_'));
+      open = manager.getTransaction(definition);
+    }
+
+    void end(boolean commits) {
+      var ending = open;
+      open = null;
+      if (ending == null) return;
+      if (commits) manager.commit(ending);
+      else manager.rollback(ending);
+    }
+  }
 
   @PostMapping("/{port}")
   void obey(@PathVariable("port") int port, HttpServletResponse response) throws IOException, SQLException {
-    var connections = new HashMap<String, Connection>();
+    var connections = new HashMap<String, Session>();
     response.setStatus(500);
     try (var test = new Socket("127.0.0.1", port)) {
       var lines = new BufferedReader(new InputStreamReader(test.getInputStream()));
@@ -33,35 +83,38 @@ public class Puppet {
         }
         String answer;
         try {
-          if (!connections.containsKey(fields[0])) connections.put(fields[0], source.getConnection());
+          if (!connections.containsKey(fields[0])) connections.put(fields[0], new Session(source.getConnection()));
           answer = run(connections.get(fields[0]), fields[1]);
-        } catch (SQLException error) {
-          answer = "{\"error\":\"" + error.getSQLState() + "\"}";
+        } catch (SQLException | TransactionException error) {
+          var cause = (SQLException) NestedExceptionUtils.getMostSpecificCause(error);
+          answer = "{\"error\":\"" + cause.getSQLState() + "\"}";
         }
         test.getOutputStream().write((answer + "\n").getBytes());
       }
     } finally {
-      for (var connection : connections.values()) connection.close();
+      for (var session : connections.values()) {
+        session.end(false);
+        session.db.close();
+      }
     }
   }
 
-  static String run(Connection db, String sql) throws SQLException {
+  String run(Session session, String sql) throws SQLException {
     var rows = new ArrayList<List<String>>();
     var count = 0;
     if (sql.startsWith("BEGIN")) {
-      db.setReadOnly(sql.endsWith("READ ONLY"));
-      if (sql.endsWith("READ COMMITTED")) db.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
-      if (sql.endsWith("REPEATABLE READ")) db.setTransactionIsolation(Connection.TRANSACTION_REPEATABLE_READ);
-      if (sql.endsWith("SERIALIZABLE")) db.setTransactionIsolation(Connection.TRANSACTION_SERIALIZABLE);
-      db.setAutoCommit(false);
+      session.begin(sql);
     } else if (sql.equals("COMMIT") || sql.equals("ROLLBACK")) {
-      if (sql.equals("COMMIT")) db.commit();
-      else db.rollback();
-      db.setAutoCommit(true);
-      db.setReadOnly(false);
-      db.setTransactionIsolation(Connection.TRANSACTION_READ_COMMITTED);
+      session.end(sql.equals("COMMIT"));
+    } else if (sql.startsWith("SEND ")) {
+      return run(session, "INSERT INTO outbox (topic, body) VALUES ('events', '" + sql.substring(5) + "')");
+    } else if (sql.startsWith("AFTER COMMIT ") || sql.startsWith("ON ABORT ")) {
+      var later = sql.split(" ", 3)[2];
+      var event = sql.startsWith("AFTER") ? new AfterCommit(later) : new OnAbort(later);
+      if (session.open != null) events.publishEvent(event);
+      else transactions.executeWithoutResult(status -> events.publishEvent(event));
     } else {
-      try (var statement = db.prepareStatement(sql)) {
+      try (var statement = session.db.prepareStatement(sql)) {
         if (!statement.execute()) count = statement.getUpdateCount();
         for (var result = statement.getResultSet(); result != null && result.next(); ) rows.add(asJson(result));
       }
@@ -79,7 +132,7 @@ public class Puppet {
   }
 
   public static void main(String[] arguments) throws IOException {
-    if (!arguments[1].equals("{}")) throw new IllegalArgumentException("The recipe has no options.");
+    if (!arguments[1].equals("{}")) throw new IllegalArgumentException("The puppet has no options.");
     var url = URI.create(arguments[0]);
     var context = SpringApplication.run(Puppet.class,
         "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.",

@@ -1,11 +1,7 @@
 /** The puppets in Python and Java. Each function builds its program in an empty folder. */
 
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { programOf } from "../../orm/service.ts";
 import { javaOrms, pythonOrms, type CommandLine } from "../../support/orms.ts";
-import { recipeWith } from "../../orm/recipes.ts";
 
 interface Program {
   readonly command: CommandLine;
@@ -19,9 +15,7 @@ async function inPython(file: string): Promise<Program> {
 }
 
 async function spring(folder: string): Promise<Program> {
-  const take = (words: string) => recipeWith(words)!;
-  writeFileSync(join(folder, "Puppet.java"), programOf("../../contract/puppets/Puppet.java", take));
-  return { command: [...(await javaOrms(folder, ["-d", ".", "Puppet.java"])), "contract.Puppet"] };
+  return { command: [...(await javaOrms(folder, ["-d", ".", pathOf("Puppet.java")])), "contract.Puppet"] };
 }
 
 export const foreignPuppets: Record<string, (folder: string) => Promise<Program>> = {

@@ -1,10 +1,9 @@
-/** The manual's examples for Python, and its recipes for Java. */
+/** The manual's examples for Python, and the starter for Spring Boot as a callee. */
 
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { recipeWith } from "../../orm/recipes.ts";
 import { ownFolder, programOf, startService } from "../../orm/service.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { javaOrms, pythonOrms, runIn, type CommandLine } from "../../support/orms.ts";
@@ -12,23 +11,12 @@ import { pageOf } from "../../system/manual/page.ts";
 import { expectRules, stockOn } from "./stock.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const PROGRAMS = [
-  "with_sqlalchemy.py",
-  "with_django.py",
-  "Spring.java",
-  "Boot.java",
-  "Overwrites.java",
-  "Tenants.java",
-];
+const PROGRAMS = ["with_sqlalchemy.py", "with_django.py", "Spring.java", "Boot.java", "Tenants.java"];
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
-  const [folder, take] = [ownFolder(), pageOf("docs/use/python.md#spring-without-http")];
-  for (const file of PROGRAMS)
-    writeFileSync(
-      join(folder, file),
-      programOf(file, (words) => recipeWith(words) ?? take(words)),
-    );
+  const [folder, take] = [ownFolder(), pageOf("java/README.md#without-http")];
+  for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
   return folder;
 }
 
@@ -38,20 +26,6 @@ const postTo = (port: string) => (path: string) => async (ticket?: string) => {
   const response = await fetch(`http://127.0.0.1:${port}/${path}`, { method: "POST", headers });
   return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
 };
-
-test("Spring's guard tells an overwrite from a relative update", async () => {
-  const folder = project();
-  const java = await javaOrms(folder, ["-d", ".", "Boot.java", "Overwrites.java"]);
-  const cases = Object.entries({
-    "free = ?, note = coalesce(?, note)": true,
-    "free = v.free FROM (VALUES (1, 9)) v (id, free)": true,
-    "free = 1, revision = revision + 1, rev = rev + 1, __v = __v + 1": true,
-    "free = greatest(free, 5)": false,
-    "free = coalesce(free, 0) - ?, note = ?": false,
-    "prev = prev + 1": false,
-  }).flatMap(([assignments, overwrites]) => [String(overwrites), `UPDATE stock SET ${assignments}`]);
-  await expect(runIn(folder, [...java, "stock.Overwrites", ...cases])).resolves.toBeUndefined();
-});
 
 describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   let server: DatabaseServer;
@@ -148,10 +122,11 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     async (kind) => {
       const folder = project();
       const java = await javaOrms(folder, ["-d", ".", "Tenants.java"]);
-      const { url, order, sold } = await stockOn(server);
+      const { cluster, url, order, sold } = await stockOn(server);
       const other = `tenant_${kind}`;
       await server.create(other, "CREATE TABLE sale (id text)");
-      const command = [...java, "tenants.Tenants", url, server.urlOf(other), kind] as const;
+      const setting = kind === "eager" ? `--nemcon.url=http://${cluster.coordinator.address}` : "--nemcon.guard=true";
+      const command = [...java, "tenants.Tenants", url, server.urlOf(other), kind, setting] as const;
       const post = postTo(await startService(folder, command)("", "", ""));
       const joined = async (path: string) => [...(await order(post(path))), await sold()];
       const refused = (cause: string) => [expect.stringContaining(cause), "aborted", []];
@@ -164,6 +139,12 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       expect.soft(await joined("switch")).toEqual(refused("a second target"));
       expect.soft(await joined("user")).toEqual(refused("a user of its own"));
       if (kind === "lazy") expect.soft(await joined("late")).toEqual(refused("a database that no participant serves"));
+      if (kind === "lazy") expect.soft(await joined("follow")).toEqual(refused("Set NEMCON_URL or nemcon.url"));
+      else
+        for (const [tenant, followed] of Object.entries({ own: "200 ok", north: "Add a TaskDecorator" })) {
+          expect.soft(await joined(`follow?tenant=${tenant}`)).toEqual(["200 [a]", "committed", ["a"]]);
+          await expect.poll(post("followed"), { message: "a listener never changes its tenant" }).toContain(followed);
+        }
       for (const path of ["sell", "idle"]) expect.soft(await post(path)("made up")).toContain("400 TICKET_REFUSED");
       expect(await server.sql(other, "TABLE sale")).toEqual([]);
     },

@@ -15,5 +15,11 @@
     <dependency><groupId>com.zaxxer</groupId><artifactId>HikariCP</artifactId><version>7.0.2</version></dependency>
     <dependency><groupId>org.springframework.session</groupId><artifactId>spring-session-jdbc</artifactId><version>4.0.2</version></dependency>
     <dependency><groupId>org.springframework.security</groupId><artifactId>spring-security-web</artifactId><version>7.0.4</version></dependency>
+    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-restclient</artifactId><version>4.0.5</version></dependency>
+    <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-webclient</artifactId><version>4.0.5</version></dependency>
+    <dependency><groupId>org.springframework</groupId><artifactId>spring-context-support</artifactId><version>7.0.11</version></dependency>
+    <dependency><groupId>org.springframework</groupId><artifactId>spring-webflux</artifactId><version>7.0.11</version></dependency>
+    <dependency><groupId>org.mybatis</groupId><artifactId>mybatis</artifactId><version>3.6.0</version></dependency>
+    <dependency><groupId>org.mybatis</groupId><artifactId>mybatis-spring</artifactId><version>4.1.0</version></dependency>
   </dependencies>
 </project>

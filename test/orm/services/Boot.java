@@ -14,7 +14,6 @@ import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.transaction.*;
 import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.web.bind.annotation.*;
-// PAGE: class NemconFilter
 
 /** A Spring Boot service that knows nothing of tickets. It prints its port. */
 @SpringBootApplication

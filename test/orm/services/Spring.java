@@ -1,12 +1,13 @@
+import invalid.nemcon.Tickets;
 import jakarta.persistence.*;
 import java.io.*;
 import java.net.URI;
+import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
 import org.springframework.orm.jpa.*;
 import org.springframework.orm.jpa.persistenceunit.PersistenceManagedTypes;
 import org.springframework.orm.jpa.vendor.HibernateJpaVendorAdapter;
 import org.springframework.transaction.support.*;
-// PAGE: record Tickets
 
 /** Spring with Hibernate as a service: see test/orm/service.ts. */
 public class Spring {
@@ -21,25 +22,25 @@ public class Spring {
     }
   }
 
-  /** The page's helper, whose work has a fault. */
-  record Faulty(Tickets real, String fault) {
+  /** The starter's helper, whose work has a fault. */
+  record Faulty(Tickets real, TransactionTemplate transactions, JdbcTemplate jdbc, EntityManager entities, String fault) {
     void joined(String ticket, Runnable work) {
       real.joined(ticket, () -> {
         work.run();
         switch (fault) {
           case "throw" -> {
-            real.entities().flush();
+            entities.flush();
             throw new IllegalStateException("sold out");
           }
           case "swallow" -> {
             try {
-              real.jdbc().execute("SELECT 1 / 0");
+              jdbc.execute("SELECT 1 / 0");
             } catch (RuntimeException ignored) {}
           }
-          case "rollback-only" -> real.transactions().executeWithoutResult(inner -> inner.setRollbackOnly());
+          case "rollback-only" -> transactions.executeWithoutResult(inner -> inner.setRollbackOnly());
           case "late" -> TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
             public void beforeCommit(boolean readOnly) {
-              real.entities().persist(new Sale("late"));
+              entities.persist(new Sale("late"));
             }
           });
         }
@@ -59,13 +60,14 @@ public class Spring {
     factory.afterPropertiesSet();
     var entities = SharedEntityManagerCreator.createSharedEntityManager(factory.getObject());
     var transactions = new TransactionTemplate(new JpaTransactionManager(factory.getObject()));
-    var real = new Tickets(transactions, new JdbcTemplate(source), entities);
+    var jdbc = new JdbcTemplate(source);
+    var real = new Tickets(transactions, jdbc, entities);
     var lines = new BufferedReader(new InputStreamReader(System.in));
     for (String line; (line = lines.readLine()) != null; ) {
       var fields = line.split("\t", -1);
       var ticket = fields[1].isEmpty() ? null : fields[1];
       var id = fields[2];
-      var tickets = new Faulty(real, fields[3]);
+      var tickets = new Faulty(real, transactions, jdbc, entities, fields[3]);
       try {
         // PAGE: tickets.joined
         System.out.println("ok");

@@ -15,10 +15,9 @@ import org.springframework.jdbc.datasource.lookup.AbstractRoutingDataSource;
 import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.support.*;
 import org.springframework.web.bind.annotation.*;
-// PAGE: class NemconFilter
 
 /**
- * A Spring Boot service with a database for each tenant, whose pools have no auto-commit: `Tenants OWN OTHER KIND`.
+ * A Spring Boot service with a database for each tenant, whose pools have no auto-commit: `Tenants OWN OTHER KIND SETTING`.
  * If KIND is "lazy", its data source chooses at the first statement, and has a replica for read-only transactions.
  * Otherwise Hibernate runs its transactions.
  */
@@ -31,6 +30,7 @@ public class Tenants {
   final JdbcTemplate jdbc;
   final TransactionTemplate writing;
   final TransactionTemplate reading;
+  volatile String followed = "";
 
   Tenants(JdbcTemplate jdbc, PlatformTransactionManager manager) {
     this.jdbc = jdbc;
@@ -60,7 +60,8 @@ public class Tenants {
       }
     };
     var own = poolFor(arguments[0]);
-    router.setTargetDataSources(Map.of("own", own, "other", poolFor(arguments[1]), "replica", poolFor(arguments[0])));
+    router.setTargetDataSources(Map.of(
+        "own", own, "north", poolFor(arguments[0]), "other", poolFor(arguments[1]), "replica", poolFor(arguments[0])));
     router.setDefaultTargetDataSource(own);
     if (!arguments[2].equals("lazy")) return router;
     router.initialize();
@@ -85,11 +86,27 @@ public class Tenants {
     });
   }
 
+  /** Reads after the commit, when the filter has forgotten the tenant. */
+  void readAfterCommit() {
+    TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+      @Override
+      public void afterCompletion(int status) {
+        try {
+          jdbc.queryForList("TABLE sale");
+          followed = "ok";
+        } catch (RuntimeException error) {
+          followed = error.getCause().getMessage();
+        }
+      }
+    });
+  }
+
   @PostMapping("/{way}")
   String handle(@PathVariable("way") String way) {
     Runnable nothing = () -> {};
     if (way.equals("idle")) return "idle";
-    sell("a", way.equals("late") ? () -> TENANT.set("other") : nothing, nothing);
+    if (way.equals("followed")) return followed;
+    sell("a", way.equals("late") ? () -> TENANT.set("other") : nothing, way.equals("follow") ? this::readAfterCommit : nothing);
     try {
       switch (way) {
         case "rollback" -> sell("undone", nothing, () -> Integer.parseInt("sold out"));
@@ -111,7 +128,7 @@ public class Tenants {
     var withoutHibernate =
         "--spring.autoconfigure.exclude=org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration";
     var context = SpringApplication.run(Tenants.class,
-        given[2].equals("lazy") ? withoutHibernate : withoutAutoCommit, "--spring.jpa.open-in-view=false",
+        given[2].equals("lazy") ? withoutHibernate : withoutAutoCommit, "--spring.jpa.open-in-view=false", given[3],
         "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.");
     System.out.println(context.getEnvironment().getProperty("local.server.port"));
   }

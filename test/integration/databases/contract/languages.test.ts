@@ -1,4 +1,4 @@
-/** The contract in SQLAlchemy, Django and the manual's recipe for Spring, and behind PgBouncer in transaction mode. */
+/** The contract in SQLAlchemy, Django and Spring, and behind PgBouncer in transaction mode. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,8 +31,10 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const stages = sharedStages("postgres");
 
   describe.for(["sqlalchemy", "django", "spring"] as const)("%s", (name) => {
-    const stage = stages(name, (url, { participant }, coordinator) =>
-      foreignPuppet(name, url, participant, coordinator),
+    const stage = stages(
+      name,
+      (url, { participant }, coordinator) => foreignPuppet(name, url, participant, coordinator),
+      name === "spring" ? { outbox: "outbox" } : {},
     );
     describeContract(stage, name);
     testRaces(stage, name);

@@ -1,6 +1,7 @@
 package steps;
 
 import com.zaxxer.hikari.HikariDataSource;
+import invalid.nemcon.*;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import jakarta.servlet.http.*;
@@ -46,13 +47,15 @@ import org.springframework.web.servlet.support.RequestContextUtils;
 import org.springframework.web.util.HtmlUtils;
 
 /**
- * A Spring Boot service with the recipes: `Steps URL PORT`. It knows the steps of ../chains.test.ts and
+ * A Spring Boot service with the starter: `Steps URL PORT`. It knows the steps of ../chains.test.ts and
  * ../spring-and-go.test.ts, and has a shop. Tests kill it often, so it names its beans, which is faster than a scan.
  */
 @Configuration(proxyBeanMethods = false)
-@ImportAutoConfiguration({TomcatServletWebServerAutoConfiguration.class, DispatcherServletAutoConfiguration.class})
+@ImportAutoConfiguration({
+  NemconAutoConfiguration.class, TomcatServletWebServerAutoConfiguration.class, DispatcherServletAutoConfiguration.class
+})
 @EnableWebMvc
-@Import({NemconFilter.class, Steps.Shop.class, Steps.SessionsInDatabase.class})
+@Import({Steps.Shop.class, Steps.SessionsInDatabase.class})
 public class Steps {
   static class Rejected extends RuntimeException {
     Rejected(String message) {

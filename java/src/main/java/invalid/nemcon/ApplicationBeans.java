@@ -1,0 +1,114 @@
+package invalid.nemcon;
+
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Set;
+import javax.sql.DataSource;
+import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.core.task.TaskDecorator;
+import org.springframework.transaction.ConfigurableTransactionManager;
+import org.springframework.transaction.TransactionExecution;
+import org.springframework.transaction.TransactionExecutionListener;
+
+/**
+ * Finds the application's beans that a joined request uses, and adapts them while they are created.
+ */
+final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSingleton {
+  private static final boolean HAS_HIBERNATE = Reflection.isPresent("org.hibernate.SessionFactory");
+
+  private final Settings settings;
+  private final ListableBeanFactory beans;
+  private volatile JoiningDataSource dataSource;
+  private volatile Set<String> cachedTables;
+
+  ApplicationBeans(Settings settings, ListableBeanFactory beans) {
+    this.settings = settings;
+    this.beans = beans;
+  }
+
+  @Override
+  public Object postProcessBeforeInitialization(Object bean, String name) {
+    if (bean instanceof ConfigurableTransactionManager manager) {
+      var listeners = new ArrayList<>(manager.getTransactionExecutionListeners());
+      listeners.add(
+          new TransactionExecutionListener() {
+            @Override
+            public void afterBegin(TransactionExecution transaction, Throwable failure) {
+              var part = Scope.joinedPart();
+              if (part == null || failure != null || transaction.isNested()) {
+                return;
+              }
+              if (usesJoinedDatabase(manager)) {
+                HeldSynchronizations.watchNewTransaction(part);
+              }
+            }
+          });
+      manager.setTransactionExecutionListeners(listeners);
+    }
+    return bean;
+  }
+
+  @Override
+  public Object postProcessAfterInitialization(Object bean, String name) {
+    if (name.equals(settings.dataSource()) && bean instanceof DataSource target) {
+      dataSource = new JoiningDataSource(target);
+      return dataSource;
+    }
+    return StoredSession.isRepository(bean) ? StoredSession.watch(bean) : bean;
+  }
+
+  @Override
+  public void afterSingletonsInstantiated() {
+    // The bean may be lazy.
+    if (beans.containsBean(settings.dataSource())) {
+      beans.getBean(settings.dataSource());
+    }
+    if (dataSource != null) {
+      return;
+    }
+    var names = Arrays.toString(beans.getBeanNamesForType(DataSource.class));
+    throw new IllegalStateException(
+        "nemcon finds no DataSource with the name "
+            + settings.dataSource()
+            + ". Set nemcon.data-source to the bean of the participant's database, one of "
+            + names
+            + ".");
+  }
+
+  Settings settings() {
+    return settings;
+  }
+
+  JoiningDataSource dataSource() {
+    return dataSource;
+  }
+
+  List<TaskDecorator> taskDecorators() {
+    return beans.getBeanProvider(TaskDecorator.class).orderedStream().toList();
+  }
+
+  /** Returns the tables whose rows Hibernate shares among requests. */
+  Set<String> cachedTables() {
+    if (cachedTables == null) {
+      cachedTables =
+          HAS_HIBERNATE ? HibernateCache.tablesOf(beans, this::usesJoinedDatabase) : Set.of();
+    }
+    return cachedTables;
+  }
+
+  /**
+   * Takes a transaction manager or an entity manager factory. With tenants, those of Hibernate name
+   * no data source.
+   */
+  private boolean usesJoinedDatabase(Object bean) {
+    try {
+      var source = (DataSource) Reflection.callByName(bean, "getDataSource");
+      return source == null || JoiningDataSource.wraps(source, JoiningDataSource.class);
+    } catch (ReflectiveOperationException notForJdbc) {
+      return false;
+    }
+  }
+}

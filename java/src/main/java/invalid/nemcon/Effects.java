@@ -1,0 +1,112 @@
+package invalid.nemcon;
+
+import java.util.ArrayList;
+import java.util.List;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.context.i18n.LocaleContextHolder;
+import org.springframework.context.i18n.SimpleTimeZoneAwareLocaleContext;
+import org.springframework.security.concurrent.DelegatingSecurityContextRunnable;
+
+/**
+ * A request's work after the decision. It runs in the order in which its local transactions have
+ * ended.
+ */
+final class Effects {
+  private static final Log LOG = LogFactory.getLog(Effects.class);
+  private static final boolean HAS_SECURITY =
+      Reflection.isPresent(
+          "org.springframework.security.concurrent.DelegatingSecurityContextRunnable");
+
+  private final Part part;
+  private final ApplicationBeans application;
+  private final List<Runnable> works = new ArrayList<>();
+  private Sidecar.Outcome outcome;
+
+  Effects(Part part, ApplicationBeans application) {
+    this.part = part;
+    this.application = application;
+  }
+
+  /**
+   * Keeps the synchronizations of a local transaction that has ended, with the thread's locale,
+   * user and tenant.
+   */
+  void add(HeldSynchronizations held) {
+    if (application.settings().url() == null) {
+      part.fail(
+          Failure.of(
+              "INVALID_REQUEST",
+              "A transaction's listener or synchronization has to wait for the decision, which"
+                  + " needs the sidecar's address. Set NEMCON_URL or nemcon.url."));
+    }
+    var work =
+        withLocale(
+            () ->
+                application
+                    .dataSource()
+                    .runAfterDecision(part.route(), () -> held.complete(outcome)));
+    if (HAS_SECURITY) {
+      work = Security.withUser(work);
+    }
+    for (var decorator : application.taskDecorators()) {
+      work = decorator.decorate(work);
+    }
+    works.add(work);
+  }
+
+  boolean isEmpty() {
+    return works.isEmpty();
+  }
+
+  /**
+   * Tells the sidecar of the work, before the response leaves. Returns what waits for the decision
+   * and runs it.
+   */
+  Runnable announce(Sidecar sidecar) {
+    var pending = sidecar.delayStop();
+    return () -> {
+      try (pending) {
+        outcome =
+            part.isPrepared() ? sidecar.awaitOutcome(part.transaction()) : Sidecar.Outcome.ABORTED;
+        if (outcome == Sidecar.Outcome.UNKNOWN) {
+          LOG.error(
+              "The outcome of "
+                  + part.transaction()
+                  + " is not known, so its synchronizations get STATUS_UNKNOWN.");
+        }
+        works.forEach(Effects::runLoggingErrors);
+      }
+    };
+  }
+
+  private static void runLoggingErrors(Runnable work) {
+    try {
+      work.run();
+    } catch (RuntimeException | Error error) {
+      LOG.error("Work after a decision has failed.", error);
+    }
+  }
+
+  private static Runnable withLocale(Runnable work) {
+    var locale =
+        new SimpleTimeZoneAwareLocaleContext(
+            LocaleContextHolder.getLocale(), LocaleContextHolder.getTimeZone());
+    return () -> {
+      var outer = LocaleContextHolder.getLocaleContext();
+      LocaleContextHolder.setLocaleContext(locale);
+      try {
+        work.run();
+      } finally {
+        LocaleContextHolder.setLocaleContext(outer);
+      }
+    };
+  }
+
+  /** This class is loaded only if the application has Spring Security. */
+  private static final class Security {
+    static Runnable withUser(Runnable work) {
+      return new DelegatingSecurityContextRunnable(work);
+    }
+  }
+}

@@ -1,0 +1,38 @@
+package invalid.nemcon;
+
+import jakarta.servlet.http.HttpServletResponse;
+import java.sql.SQLException;
+import org.springframework.core.NestedExceptionUtils;
+
+/**
+ * Why a part has failed. The text is for the header Nemcon-Failure: a reason, and a detail without
+ * row data.
+ */
+record Failure(int status, String text) {
+  static final String HEADER = "Nemcon-Failure";
+
+  private static final int MAX_HEADER_LENGTH = 300;
+
+  static Failure of(String reason, String detail) {
+    return new Failure(500, reason + " " + detail);
+  }
+
+  static Failure of(Throwable error) {
+    for (var cause = error; cause != null; cause = cause.getCause()) {
+      if (cause instanceof SQLException sql
+          && (sql.getSQLState() != null || Postgres.isOutage(sql))) {
+        return Postgres.failureOf(sql);
+      }
+    }
+    var name = NestedExceptionUtils.getMostSpecificCause(error).getClass().getSimpleName();
+    return of("OPERATION_FAILED", "The request failed with " + name + ".");
+  }
+
+  void answer(HttpServletResponse response) {
+    response.reset();
+    response.setStatus(status);
+    var printable = text.replaceAll("[^ -~]", "?");
+    response.setHeader(
+        HEADER, printable.substring(0, Math.min(printable.length(), MAX_HEADER_LENGTH)));
+  }
+}

@@ -1,0 +1,144 @@
+package invalid.nemcon;
+
+import jakarta.servlet.Filter;
+import jakarta.servlet.FilterChain;
+import jakarta.servlet.ServletException;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletResponse;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.sql.SQLException;
+import java.util.Objects;
+import java.util.Set;
+import java.util.regex.Pattern;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+
+/**
+ * The first filter. It runs a request with a ticket as a part, and holds the response until that
+ * part is prepared.
+ */
+final class Middleware implements Filter {
+  private static final Log LOG = LogFactory.getLog(Middleware.class);
+  private static final String LIBRARY = "nemcon-spring-boot-starter/0.24.0";
+  private static final Pattern TRANSACTION_CONTEXT = Pattern.compile("[0-9a-f]{32}|unproxied");
+  private static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
+  private static final String BYPASSED_PROXY =
+      "This call is made within a transaction, and has no ticket, so it would commit alone. Send it"
+          + " to a --call port of the caller's sidecar, or give it the context none.";
+
+  private final ApplicationBeans application;
+  private final LateWork lateWork;
+
+  Middleware(ApplicationBeans application, LateWork lateWork) {
+    this.application = application;
+    this.lateWork = lateWork;
+  }
+
+  /**
+   * The last filter. It sees a handler's exception on its way to a filter that renders it, as
+   * Spring Security does.
+   */
+  static void watchForException(ServletRequest request, ServletResponse response, FilterChain chain)
+      throws IOException, ServletException {
+    try {
+      chain.doFilter(request, response);
+    } catch (IOException | ServletException | RuntimeException error) {
+      var part = Scope.joinedPart();
+      if (part != null) {
+        part.noteException();
+      }
+      throw error;
+    }
+  }
+
+  @Override
+  public void doFilter(ServletRequest anyRequest, ServletResponse anyResponse, FilterChain chain)
+      throws IOException, ServletException {
+    var request = (HttpServletRequest) anyRequest;
+    var response = (HttpServletResponse) anyResponse;
+    var ticket = request.getHeader("Nemcon-Ticket");
+    var context = Objects.requireNonNullElse(request.getHeader(Scope.CONTEXT_HEADER), "");
+    var hasContext = !context.isEmpty() && !context.equals(Scope.OUTSIDE.context());
+    if (ticket != null) {
+      var part = new Part(application, ticket, new Sessions(request));
+      serveJoined(
+          new Scope(hasContext ? context : Scope.UNPROXIED, part), request, response, chain);
+    } else if (hasBypassedProxy(context, request)) {
+      Failure.of("INVALID_REQUEST", BYPASSED_PROXY).answer(response);
+    } else {
+      serve(hasContext ? new Scope(context, null) : Scope.OUTSIDE, request, response, chain);
+    }
+  }
+
+  /** A call with the context of a transaction gets its ticket from the caller's proxy. */
+  private static boolean hasBypassedProxy(String context, HttpServletRequest request) {
+    return TRANSACTION_CONTEXT.matcher(context).matches()
+        && !SAFE_METHODS.contains(request.getMethod());
+  }
+
+  private static void serve(
+      Scope scope, HttpServletRequest request, HttpServletResponse response, FilterChain chain)
+      throws IOException, ServletException {
+    request.setAttribute(Scope.REQUEST_ATTRIBUTE, scope);
+    var outer = scope.enter();
+    try {
+      chain.doFilter(request, response);
+    } finally {
+      Scope.restore(outer);
+    }
+  }
+
+  private void serveJoined(
+      Scope scope, HttpServletRequest request, HttpServletResponse response, FilterChain chain)
+      throws IOException {
+    var part = scope.part();
+    var held = new HeldResponse(response);
+    var sidecar = new Sidecar(application.settings().url());
+    run(scope, new JoinedRequest(request, part), held, chain);
+    part.sessions().settle(scope, held, sidecar, lateWork);
+    var failure = part.failure();
+    if (failure != null && !response.isCommitted()) {
+      failure.answer(response);
+    }
+    response.setHeader("Nemcon-Library", LIBRARY);
+    if (!part.effects().isEmpty()) {
+      var status = failure == null ? held.getStatus() : failure.status();
+      lateWork.runAfterResponse(request, response, status, part.effects().announce(sidecar));
+    }
+    if (failure == null) {
+      var rollback = part.rollbackHeader(held.getStatus());
+      if (rollback != null) {
+        response.setHeader("Nemcon-Rollback", rollback);
+      }
+      held.release();
+    } else if (response.isCommitted()) {
+      // The container then breaks the connection.
+      throw new IllegalStateException(failure.text());
+    }
+  }
+
+  private void run(Scope scope, JoinedRequest request, HeldResponse response, FilterChain chain) {
+    var part = scope.part();
+    try {
+      // Any other data source may choose its connection by what a later filter finds out, such as
+      // the tenant.
+      if (application.dataSource().isPlainPool()) {
+        part.join();
+      }
+      serve(scope, request, response, chain);
+      if (response.getResponse().isCommitted()) {
+        throw part.refuse("The response was sent past the filter's wrapper.");
+      }
+      part.finish(response.getStatus());
+    } catch (SQLException | IOException | ServletException | RuntimeException | Error error) {
+      part.fail(Failure.of(error));
+      if (part.failure().status() == 500) {
+        LOG.error("A request with a ticket is rolled back: " + part.failure().text(), error);
+      }
+    } finally {
+      part.close();
+    }
+  }
+}

@@ -1,0 +1,73 @@
+package invalid.nemcon;
+
+/**
+ * The calls by which an application takes part in nemcon's transactions. Most applications need
+ * none of them.
+ *
+ * <p>In a request with a ticket, all connections of the bean {@code dataSource} share one database
+ * transaction, which is prepared before the response leaves.
+ */
+public final class Nemcon {
+  private Nemcon() {}
+
+  /**
+   * Aborts the request's transaction, with the work of all services that it has called. The client
+   * still gets the handler's response, such as a redirect with a flash message. Without a ticket
+   * this does nothing.
+   *
+   * <pre>{@code
+   * if (isSoldOut) {
+   *   Nemcon.setRollbackOnly();
+   *   return "redirect:/cart";
+   * }
+   * }</pre>
+   */
+  public static void setRollbackOnly() {
+    var scope = Scope.current();
+    if (scope != null && scope.part() != null) {
+      scope.part().setRollbackOnly();
+    }
+  }
+
+  /**
+   * Returns the value of the header {@code Nemcon-Context}, for an HTTP client that does not send
+   * it by itself.
+   *
+   * <pre>{@code
+   * HttpRequest.newBuilder(stock).header("Nemcon-Context", Nemcon.context())
+   * }</pre>
+   *
+   * @return the context of the request that this thread works for
+   * @throws IllegalStateException if the thread works for no request, and is not within {@link
+   *     #outside(Runnable)}
+   */
+  public static String context() {
+    var scope = Scope.current();
+    if (scope == null) {
+      throw new IllegalStateException(
+          "This thread works for no request. Read Nemcon.context() in the request's thread, or run"
+              + " a job in Nemcon.outside.");
+    }
+    return scope.context();
+  }
+
+  /**
+   * Runs work whose calls and new connections commit alone, whatever the decision is. A job that
+   * calls services needs this. A local transaction that is already open stays in the request's
+   * transaction.
+   *
+   * <pre>{@code
+   * Nemcon.outside(() -> stock.post().uri("/recount").retrieve().toBodilessEntity());
+   * }</pre>
+   *
+   * @param work runs at once, in this thread
+   */
+  public static void outside(Runnable work) {
+    var outer = Scope.OUTSIDE.enter();
+    try {
+      work.run();
+    } finally {
+      Scope.restore(outer);
+    }
+  }
+}

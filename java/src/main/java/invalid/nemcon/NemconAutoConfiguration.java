@@ -1,0 +1,107 @@
+package invalid.nemcon;
+
+import jakarta.servlet.Filter;
+import org.springframework.beans.factory.ListableBeanFactory;
+import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.boot.restclient.RestClientCustomizer;
+import org.springframework.boot.restclient.RestTemplateCustomizer;
+import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.boot.webclient.WebClientCustomizer;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.core.Ordered;
+import org.springframework.core.env.Environment;
+import org.springframework.util.ClassUtils;
+import org.springframework.web.reactive.function.client.WebClient;
+
+/**
+ * Lets the requests of a servlet application join nemcon's transactions. Spring Boot loads this
+ * class by itself.
+ */
+@AutoConfiguration
+@ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
+public final class NemconAutoConfiguration {
+  NemconAutoConfiguration() {}
+
+  @Bean
+  static BeanFactoryPostProcessor nemconRecipeCheck() {
+    return NemconAutoConfiguration::refuseCopiedRecipe;
+  }
+
+  @Bean
+  static ApplicationBeans nemconApplicationBeans(
+      Environment environment, ListableBeanFactory beans) {
+    return new ApplicationBeans(Settings.of(environment), beans);
+  }
+
+  @Bean
+  LateWork nemconLateWork() {
+    return new LateWork();
+  }
+
+  @Bean
+  Sessions.Listener nemconSessionListener() {
+    return new Sessions.Listener();
+  }
+
+  @Bean
+  FilterRegistrationBean<Filter> nemconMiddleware(ApplicationBeans application, LateWork lateWork) {
+    return registration(new Middleware(application, lateWork), Ordered.HIGHEST_PRECEDENCE);
+  }
+
+  @Bean
+  FilterRegistrationBean<Filter> nemconExceptionWatch() {
+    return registration(Middleware::watchForException, Ordered.LOWEST_PRECEDENCE);
+  }
+
+  private static FilterRegistrationBean<Filter> registration(Filter filter, int order) {
+    var registration = new FilterRegistrationBean<>(filter);
+    registration.setOrder(order);
+    return registration;
+  }
+
+  private static void refuseCopiedRecipe(ConfigurableListableBeanFactory beans) {
+    for (var name : beans.getBeanDefinitionNames()) {
+      var type = beans.getBeanDefinition(name).getBeanClassName();
+      if (type != null && ClassUtils.getShortName(type).equals("NemconFilter")) {
+        throw new IllegalStateException(
+            "The class "
+                + type
+                + " is a copy of nemcon's recipe, and would join each request a second time. Delete"
+                + " NemconFilter.java and NemconCalls.java, and import both classes from"
+                + " invalid.nemcon.");
+      }
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(RestClientCustomizer.class)
+  static class ForRestClient {
+    @Bean
+    RestClientCustomizer nemconRestClientCustomizer() {
+      return builder -> builder.requestInterceptor(new NemconCalls());
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(RestTemplateCustomizer.class)
+  static class ForRestTemplate {
+    @Bean
+    RestTemplateCustomizer nemconRestTemplateCustomizer() {
+      return template -> template.getInterceptors().add(new NemconCalls());
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass({WebClientCustomizer.class, WebClient.class})
+  static class ForWebClient {
+    @Bean
+    WebClientCustomizer nemconWebClientCustomizer() {
+      return new WebClientCalls();
+    }
+  }
+}

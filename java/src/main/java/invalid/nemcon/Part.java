@@ -1,0 +1,287 @@
+package invalid.nemcon;
+
+import java.lang.reflect.Method;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import javax.sql.DataSource;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+
+/** A request's work in the transaction, on one connection. Its first failure ends all of it. */
+final class Part {
+  private final ApplicationBeans application;
+  private final JoiningDataSource source;
+  private final String ticket;
+  private final Sessions sessions;
+  private final Effects effects;
+  private final AtomicReference<Failure> failure = new AtomicReference<>();
+  private final AtomicInteger calls = new AtomicInteger();
+  private volatile boolean isRollbackOnly;
+  private volatile boolean hasRolledBackAroundCall;
+  private boolean hasThrown;
+  private boolean hasReadWithoutLock;
+  private boolean isJoined;
+  private boolean isPrepared;
+  private boolean isClosed;
+  private DataSource route;
+  private Postgres database;
+
+  /** The loan whose local transaction is open. */
+  private LoanedConnection holder;
+
+  Part(ApplicationBeans application, String ticket, Sessions sessions) {
+    this.application = application;
+    this.ticket = ticket;
+    this.sessions = sessions;
+    source = application.dataSource();
+    effects = new Effects(this, application);
+  }
+
+  String transaction() {
+    return ticket.split("~", 2)[0];
+  }
+
+  Sessions sessions() {
+    return sessions;
+  }
+
+  Effects effects() {
+    return effects;
+  }
+
+  JoiningDataSource source() {
+    return source;
+  }
+
+  /** Returns the data source of the part's connection, or null if it has none. */
+  DataSource route() {
+    return route;
+  }
+
+  /** Returns null unless the part has failed. */
+  Failure failure() {
+    return failure.get();
+  }
+
+  boolean isPrepared() {
+    return isPrepared;
+  }
+
+  void setRollbackOnly() {
+    isRollbackOnly = true;
+  }
+
+  void noteException() {
+    hasThrown = true;
+  }
+
+  int callCount() {
+    return calls.get();
+  }
+
+  /** Notes a call that may change another service, which no local rollback reaches. */
+  void noteCall() {
+    calls.incrementAndGet();
+    if (!TransactionSynchronizationManager.isSynchronizationActive()) {
+      return;
+    }
+    if (!TransactionSynchronizationManager.isActualTransactionActive()) {
+      return;
+    }
+    // The local transaction may not have used a connection yet.
+    TransactionSynchronizationManager.registerSynchronization(
+        new TransactionSynchronization() {
+          @Override
+          public void afterCompletion(int status) {
+            if (status == STATUS_ROLLED_BACK) {
+              hasRolledBackAroundCall = true;
+            }
+          }
+        });
+  }
+
+  /**
+   * Takes the count of calls at the place to which a local transaction has rolled back, or null.
+   */
+  void noteRollbackSince(Integer earlierCalls) {
+    if (earlierCalls != null && calls.get() > earlierCalls) {
+      hasRolledBackAroundCall = true;
+    }
+  }
+
+  void noteRun(Sql sql) {
+    hasReadWithoutLock |= sql.readsData();
+  }
+
+  /** Whether the statement may write back a value that the request has read. */
+  boolean needsGuard(Sql sql) {
+    return application.settings().guard()
+        && hasReadWithoutLock
+        && !sql.tables().overwrites().isEmpty();
+  }
+
+  /** Refuses a statement that can't wait for the decision. */
+  void check(Sql sql) throws SQLException {
+    var refusal = database.refusalOf(sql);
+    if (refusal != null) {
+      throw refuse(refusal);
+    }
+    for (var table : sql.tables().writes()) {
+      if (application.cachedTables().contains(table)) {
+        throw refuse(
+            "Hibernate's second-level cache or query cache would keep wrong rows of "
+                + table
+                + ", since it does not wait for the decision. Turn these caches off for that"
+                + " table.");
+      }
+    }
+  }
+
+  Connection lend() throws SQLException {
+    return lend(!TransactionSynchronizationManager.isSynchronizationActive());
+  }
+
+  Connection lend(boolean isBeforeTransaction) throws SQLException {
+    join();
+    return Reflection.proxy(
+        Connection.class, new LoanedConnection(this, database, isBeforeTransaction));
+  }
+
+  boolean isHeldBy(LoanedConnection loan) {
+    return holder == loan;
+  }
+
+  /** Takes the loan whose local transaction begins, or null when that has ended. */
+  void setHolder(LoanedConnection loan) {
+    holder = loan;
+  }
+
+  /**
+   * Joins on the connection that the thread would get now, or checks that the part has joined on
+   * such a one.
+   */
+  void join() throws SQLException {
+    if (isClosed) {
+      throw new SQLException("The request of this connection has ended.");
+    }
+    // A replica can't join, and would not have the request's writes.
+    var wasReadOnly = TransactionSynchronizationManager.isCurrentTransactionReadOnly();
+    TransactionSynchronizationManager.setCurrentTransactionReadOnly(false);
+    try {
+      if (route == null) {
+        open();
+      }
+      if (!isJoined) {
+        throw new SQLException("The request could not join its transaction.");
+      }
+      if (route != source.route()) {
+        throw refuse(
+            "The routing data source has chosen a second target, which would commit alone.");
+      }
+    } catch (SQLException error) {
+      fail(Failure.of(error));
+      throw error;
+    } finally {
+      TransactionSynchronizationManager.setCurrentTransactionReadOnly(wasReadOnly);
+    }
+  }
+
+  /** Prepares the part, unless it has failed or the handler says so. */
+  void finish(int status) throws SQLException {
+    if (failure() != null) {
+      return;
+    }
+    if (route == null) {
+      join();
+    }
+    if (holder != null) {
+      throw refuse("A local transaction was left open.");
+    }
+    if (isRollbackOnly || status >= 500) {
+      return;
+    }
+    if (hasRolledBackAroundCall && status < 400 && !hasThrown) {
+      throw refuse(
+          "A local rollback can't undo a call to a service. Call Nemcon.setRollbackOnly(), or"
+              + " answer with a status of 400 or more.");
+    }
+    database.prepare();
+    isPrepared = true;
+  }
+
+  /** Rolls back whatever is not prepared. */
+  void close() {
+    isClosed = true;
+    if (database == null) {
+      return;
+    }
+    try {
+      database.close();
+    } catch (SQLException error) {
+      fail(Failure.of(error));
+    }
+  }
+
+  /**
+   * Returns the value of the header Nemcon-Rollback if the response's status hides a failure, or
+   * else null.
+   */
+  String rollbackHeader(int status) {
+    if (isRollbackOnly) {
+      return "always";
+    }
+    return hasThrown && status < 400 ? "after-call" : null;
+  }
+
+  /** Calls the driver for the application. */
+  Object forward(Object target, Method method, Object[] arguments) throws Throwable {
+    try {
+      return Reflection.forward(target, method, arguments);
+    } catch (SQLException error) {
+      if (Postgres.isStalePlan(error)) {
+        source.noteStalePlan();
+      }
+      throw failIfFatal(error);
+    }
+  }
+
+  /** Some errors fail the part even if the handler catches them. */
+  SQLException failIfFatal(SQLException error) {
+    if (Postgres.isFatal(error)) {
+      fail(Failure.of(error));
+    }
+    return error;
+  }
+
+  void fail(Failure cause) {
+    failure.compareAndSet(null, cause);
+  }
+
+  SQLException refuse(String why) {
+    fail(Failure.of("INVALID_REQUEST", why));
+    return new SQLException(why);
+  }
+
+  boolean isHeld() {
+    return holder != null;
+  }
+
+  private void open() throws SQLException {
+    route = source.route();
+    var connection = source.openForPart();
+    database = new Postgres(connection);
+    var product = connection.getMetaData().getDatabaseProductName();
+    if (!product.equals("PostgreSQL")) {
+      throw refuse("A request of Spring can join on PostgreSQL, and not on " + product + ".");
+    }
+    try {
+      database.join(ticket);
+    } catch (SQLException error) {
+      fail(database.failureOfJoin(error, ticket));
+      throw error;
+    }
+    isJoined = true;
+  }
+}

@@ -1,0 +1,69 @@
+package invalid.nemcon;
+
+import org.springframework.web.context.request.RequestContextHolder;
+import org.springframework.web.context.request.ServletRequestAttributes;
+
+/**
+ * What a thread works for.
+ *
+ * @param context the value of Nemcon-Context for its calls
+ * @param part the request's part, or null without a ticket
+ */
+record Scope(String context, Part part) {
+  static final String CONTEXT_HEADER = "Nemcon-Context";
+
+  /**
+   * The context of a request that has a ticket, and has not come through the proxy. The sidecar
+   * refuses its calls.
+   */
+  static final String UNPROXIED = "unproxied";
+
+  static final Scope OUTSIDE = new Scope("none", null);
+  static final String REQUEST_ATTRIBUTE = Scope.class.getName();
+
+  private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
+
+  /**
+   * Returns null in a thread that works for no request. Spring gives some other threads the
+   * request's attributes.
+   */
+  static Scope current() {
+    var scope = CURRENT.get();
+    if (scope != null) {
+      return scope;
+    }
+    if (!(RequestContextHolder.getRequestAttributes()
+        instanceof ServletRequestAttributes inherited)) {
+      return null;
+    }
+    try {
+      return (Scope) inherited.getRequest().getAttribute(REQUEST_ATTRIBUTE);
+    } catch (IllegalStateException recycled) {
+      return null;
+    }
+  }
+
+  /**
+   * Returns the part that this thread's connections join, or null. Only the request's own thread
+   * has one.
+   */
+  static Part joinedPart() {
+    var scope = CURRENT.get();
+    return scope == null ? null : scope.part;
+  }
+
+  /** Returns the thread's former scope, for {@link #restore}. */
+  Scope enter() {
+    var outer = CURRENT.get();
+    CURRENT.set(this);
+    return outer;
+  }
+
+  static void restore(Scope outer) {
+    if (outer == null) {
+      CURRENT.remove();
+    } else {
+      CURRENT.set(outer);
+    }
+  }
+}
