@@ -31,6 +31,13 @@ type Statement = string | RandomStatement;
 /** The rows of each statement; null: it has failed. */
 type Answers = (string[][] | null)[];
 
+const KEY_CHECK = "PRAGMA foreign_key_check";
+/**
+ * SQLite's COMMIT refuses a row that refers to itself in another spelling, though its own check finds every key whole. The
+ * manual says that nemcon accepts that row. The twin then lacks it, so that schema gets no further parts.
+ */
+const MISCOUNTED = "miscounted";
+
 function encoded(value: SqlValue): [kind: string, text: string] {
   if (value === null) return ["n", ""];
   if (value instanceof Uint8Array) return ["b", Buffer.from(value).toString("hex")];
@@ -124,10 +131,15 @@ async function serve(schemas: readonly string[], foldsAll = false) {
       if (refusal === null) throw error;
     }
     const outcome = refusal ?? (await transaction.commit()).kind;
-    if (outcome === "committed") await python(twin, ["BEGIN", ...calls.flat(), "COMMIT", "ROLLBACK"]);
-    else await transaction.abort().catch(() => undefined);
+    const replay = ["BEGIN", ...calls.flat(), KEY_CHECK, "COMMIT", "ROLLBACK"];
+    const [broken, commit] = outcome === "committed" ? (await python(twin, replay)).slice(-3) : [];
+    if (outcome !== "committed") await transaction.abort().catch(() => undefined);
     const isHeld = async () => (await python(file, ["SELECT 1 FROM nemcon_held"]))[0]?.length !== 0;
     await eventually("the commit is applied", async () => !(await isHeld()));
+    if (commit === null && broken?.length === 0) {
+      expect(await python(file, [KEY_CHECK])).toEqual([[]]);
+      return MISCOUNTED;
+    }
     expect(contentsOf(file)).toEqual(contentsOf(twin));
     expect(await python(file, ["PRAGMA integrity_check"])).toEqual(await python(twin, ["PRAGMA integrity_check"]));
     return outcome;
@@ -155,6 +167,7 @@ test(
             .map(({ statement, parameters }) => `${statement} -- ${parameters.map(show).join()}`);
           throw new Error([`seed ${seed}, part ${number}`, shape.script, ...statements].join("\n"), { cause });
         });
+        if (outcome === MISCOUNTED) break;
         expect(outcome, `seed ${seed}`).toMatch(
           new RegExp(`^committed$|differently from nemcon's|${PART_REFUSALS.source}`),
         );
