@@ -5,7 +5,6 @@ namespace Nemcon\Laravel;
 use Illuminate\Cache\RateLimiter;
 use Illuminate\Contracts\Http\Kernel;
 use Illuminate\Database\Connection as Database;
-use Illuminate\Database\DatabaseTransactionsManager;
 use Illuminate\Database\Events\ConnectionEstablished;
 use Illuminate\Http\Client\Factory;
 use Illuminate\Mail\Events\MessageSending;
@@ -18,6 +17,7 @@ use Nemcon\Laravel\Internal\HeldMail;
 use Nemcon\Laravel\Internal\Middleware;
 use Nemcon\Laravel\Internal\RecountingRateLimiter;
 use Nemcon\Laravel\Internal\Sessions\SessionHandler;
+use Nemcon\Laravel\Internal\TransactionsManager;
 
 /** Installs the package. Laravel discovers it, so an application names it only if it has turned discovery off. */
 final class ServiceProvider extends BaseServiceProvider
@@ -27,12 +27,7 @@ final class ServiceProvider extends BaseServiceProvider
     public function register(): void
     {
         $this->mergeConfigFrom(self::SETTINGS, 'nemcon');
-        $this->app->singleton('db.transactions', fn () => new class extends DatabaseTransactionsManager {
-            public function addCallback($callback)
-            {
-                return parent::addCallback(fn () => Nemcon::afterCommit($callback));
-            }
-        });
+        $this->app->singleton('db.transactions', fn () => new TransactionsManager());
         $this->app->singleton(Factory::class, fn ($app) => new class ($app['events']) extends Factory {
             protected function newPendingRequest()
             {

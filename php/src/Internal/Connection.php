@@ -78,4 +78,20 @@ final class Connection extends PDO
     {
         return $this->pdo->setAttribute($attribute, $value);
     }
+
+    public function errorCode(): ?string
+    {
+        return $this->pdo->errorCode();
+    }
+
+    public function errorInfo(): array
+    {
+        return $this->pdo->errorInfo();
+    }
+
+    /** The methods of one database, such as pgsqlCopyFromArray, run like a statement without a text. */
+    public function __call(string $method, array $arguments): mixed
+    {
+        return $this->driver->statement('', fn () => $this->pdo->$method(...$arguments));
+    }
 }

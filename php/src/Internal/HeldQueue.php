@@ -3,7 +3,6 @@
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
-use Illuminate\Bus\UniqueLock;
 use Illuminate\Contracts\Queue\ShouldBeUnique;
 use Illuminate\Queue\NullQueue;
 use Nemcon\Laravel\Nemcon;
@@ -26,7 +25,10 @@ final class HeldQueue extends NullQueue
         $default = app('db')->getDefaultConnection();
         foreach (config('queue.connections', []) as $name => $config) {
             $isInDatabase = $config['driver'] === 'database' && ($config['connection'] ?? $default) === $default;
-            if (!$isInDatabase && $config['driver'] !== 'sync') {
+            if ($isInDatabase) {
+                $joined = JoinedQueue::replace(app('queue')->connection($name));
+                (fn () => $this->connections[$name] = $joined)->call(app('queue'));
+            } elseif ($config['driver'] !== 'sync') {
                 (function () use ($name) {
                     $own = $this->connections[$name] ?? null;
                     $connect = fn () => $own ?? $this->resolve($name)->setConnectionName($name);
@@ -70,15 +72,6 @@ final class HeldQueue extends NullQueue
         if (!$job instanceof ShouldBeUnique) {
             return Nemcon::afterCommit(fn () => $push($job));
         }
-        // The lock of an aborted request would make its rerun drop the job, so it is taken again after the commit.
-        $lock = new UniqueLock(app('cache.store'));
-        if (method_exists($lock, 'release')) {
-            $lock->release($job);
-        } else {
-            $id = method_exists($job, 'uniqueId') ? $job->uniqueId() : $job->uniqueId ?? '';
-            $cache = method_exists($job, 'uniqueVia') ? $job->uniqueVia() : app('cache.store');
-            $cache->lock('laravel_unique_job:' . $job::class . $id)->forceRelease();
-        }
-        return Nemcon::afterCommit(fn () => $lock->acquire($job) && $push($job));
+        return UniqueJobs::pushAfterCommit($job, $push);
     }
 }

@@ -19,6 +19,15 @@ module Nemcon
       super
     end
 
+    # Gems add objects of their own to a transaction, to learn how it ends.
+    def add_transaction_record(record, ...)
+      return super if !nemcon_part || record.is_a?(ActiveRecord::Base)
+
+      record.singleton_class.prepend(ForeignRecord)
+      # Outside a local transaction the object would get the end of the request's own, which is always a rollback.
+      open_transactions > 1 ? super : record.committed!(should_run_callbacks: true)
+    end
+
     def async_enabled? = !nemcon_part && super
 
     private
@@ -29,6 +38,18 @@ module Nemcon
 
       Request.part&.check_other_connection(self, text) unless name == "SCHEMA"
       super
+    end
+  end
+
+  # Gives a request its own connection in the role of a replica, which would have none of the transaction's writes.
+  # Rails still refuses writes in that role.
+  module Replicas
+    def retrieve_connection_pool(name, **options)
+      own = Request.active&.part&.pool_of_this_thread or return super
+      roles = ActiveRecord.respond_to?(:reading_role) ? ActiveRecord : ActiveRecord::Base
+      return super unless options.fetch(:role) { ActiveRecord::Base.current_role } == roles.reading_role
+
+      super(name, **options.except(:strict), role: roles.writing_role).equal?(own) ? own : super
     end
   end
 
@@ -58,5 +79,5 @@ module Nemcon
 
     def ignored?(table) = table.start_with?("nemcon_") || super
   end
-  private_constant :Connection, :SqliteWaits, :SchemaDump
+  private_constant :Connection, :Replicas, :SqliteWaits, :SchemaDump
 end

@@ -23,6 +23,28 @@ module Nemcon
     end
   end
 
+  # So does an object that a gem has added to a transaction in place of a record.
+  module ForeignRecord
+    def committed!(**options)
+      return super unless Request.part && options.fetch(:should_run_callbacks, true)
+
+      Request.part.defer do |has_committed|
+        has_committed ? super(**options) : rolledback!(force_restore_state: true, should_run_callbacks: true)
+      end
+    end
+  end
+
+  # From Rails 7.2 on, so do the blocks that a local transaction is given.
+  module TransactionBlocks
+    def after_commit(&block) = super { Nemcon.after_commit(&block) }
+
+    # An abort undoes a local transaction that has committed.
+    def after_rollback(&block)
+      @internal_transaction&.after_commit { Nemcon.on_abort(&block) }
+      super
+    end
+  end
+
   # Makes the calls of a method wait for the commit.
   class AfterCommit < Module
     def initialize(*names)
@@ -38,12 +60,9 @@ module Nemcon
     end
   end
 
-  # Makes the block that a method is given wait for the commit.
-  class BlockAfterCommit < Module
-    def initialize(name)
-      super()
-      define_method(name) { |&block| super() { Nemcon.after_commit(&block) } }
-    end
+  # From Rails 7.2 on, a block that waits for all local transactions also waits for the commit.
+  module AllTransactions
+    def after_all_transactions_commit(&block) = super { Nemcon.after_commit(&block) }
   end
 
   # Puma restarts by `exec`, which runs no `at_exit`.
@@ -53,5 +72,5 @@ module Nemcon
       super
     end
   end
-  private_constant :Record, :AfterCommit, :BlockAfterCommit, :Restarts
+  private_constant :Record, :ForeignRecord, :TransactionBlocks, :AfterCommit, :AllTransactions, :Restarts
 end

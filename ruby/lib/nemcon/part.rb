@@ -57,6 +57,8 @@ module Nemcon
 
     def expired? = @ended_at && Time.now - @ended_at > LATE_WORK_WINDOW_S
 
+    def pool_of_this_thread = (@db.pool if Thread.current == @thread && !@ended_at)
+
     def defer(&block)
       return Nemcon.outside { block.call(committed?) } if @ended_at
 

@@ -24,6 +24,13 @@ module Nemcon
     def prepare = query(@last)
     def query(sql) = @driver.exec(sql).values.dig(0, 0)
 
+    # Nobody knows what a statement has done whose result was not awaited.
+    def check_open
+      return super if @driver.nil? || @driver.finished? || @driver.transaction_status != PG::PQTRANS_ACTIVE
+
+      refuse("A statement was interrupted, as by Timeout.timeout. Use PostgreSQL's statement_timeout.")
+    end
+
     def open?
       @driver && !@driver.finished? && [PG::PQTRANS_INTRANS, PG::PQTRANS_INERROR].include?(@driver.transaction_status)
     end
@@ -34,6 +41,8 @@ module Nemcon
 
     def roll_back
       super
+      # The rollback undoes a SET, and Rails would go on believing in the search path that it has set.
+      @db.instance_variable_set(:@schema_search_path, nil) if @has_set
       @db.clear_cache! if @has_stale_statement && @db.active?
     end
 
@@ -45,6 +54,7 @@ module Nemcon
       fail_for_stale_statement if Errors.stale_statement?(e)
       Errors.outage?(e) || Errors.sql_state(e)&.match?(/\A(40...|25001|2D000)\z/) ? fail_with(e) : raise
     ensure
+      @has_set = true if sql.sets?
       @has_read = true if sql.reads?
     end
 

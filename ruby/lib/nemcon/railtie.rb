@@ -48,9 +48,10 @@ module Nemcon
       prepend Record
       ActiveRecord::SchemaDumper.prepend(SchemaDump)
       ActiveRecord::ConnectionAdapters::AbstractAdapter.prepend(Connection)
+      ActiveRecord::ConnectionAdapters::ConnectionHandler.prepend(Replicas)
       if ActiveRecord.respond_to?(:after_all_transactions_commit)
-        ActiveRecord.singleton_class.prepend(BlockAfterCommit.new(:after_all_transactions_commit))
-        ActiveRecord::Transaction.prepend(BlockAfterCommit.new(:after_commit))
+        ActiveRecord.singleton_class.prepend(AllTransactions)
+        ActiveRecord::Transaction.prepend(TransactionBlocks)
       end
     end
     ActiveSupport.on_load(:active_record_sqlite3adapter) { prepend SqliteWaits if ActiveRecord::VERSION::MAJOR < 8 }

@@ -39,6 +39,8 @@ module Nemcon
 
     def overwrites? = tables.overwrites.any?
 
+    def sets? = @statements.any? { _1.first == "set" }
+
     def may_write?
       @statements.any? do |tokens|
         !READING_VERBS.include?(tokens.find { _1 != "(" }) || (tokens & WRITING_WORDS).any?

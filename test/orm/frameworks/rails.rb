@@ -99,6 +99,7 @@ url = ARGV.fetch(0)
 own = url.start_with?("/") ? { "adapter" => "sqlite3", "database" => url, "timeout" => 200_000 } : { "url" => url }
 others = %w[other cache].to_h { [_1, { "adapter" => "sqlite3", "database" => "#{_1}.db", "timeout" => 200_000 }] }
 others["cache"] = own if ENV.key?("CACHE_DATABASE")
+others["replica"] = own.merge("replica" => true)
 FileUtils.mkdir_p("config")
 File.write("config/database.yml", { Rails.env.to_s => { "primary" => own.merge("pool" => 32), **others } }.to_json)
 Shop.initialize!

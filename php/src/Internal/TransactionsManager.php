@@ -1,0 +1,28 @@
+<?php
+
+namespace Nemcon\Laravel\Internal;
+
+use Illuminate\Database\DatabaseTransactionsManager;
+use Nemcon\Laravel\Nemcon;
+
+/**
+ * Makes the callbacks of Laravel's transactions follow the decision.
+ *
+ * @internal
+ */
+final class TransactionsManager extends DatabaseTransactionsManager
+{
+    public function addCallback($callback)
+    {
+        return parent::addCallback(fn () => Nemcon::afterCommit($callback));
+    }
+
+    /** An abort undoes a local transaction that has committed. Early versions of Laravel lack this method. */
+    public function addCallbackForRollback($callback)
+    {
+        if ($this->callbackApplicableTransactions()->isNotEmpty()) {
+            parent::addCallback(fn () => Nemcon::onAbort($callback));
+        }
+        return parent::addCallbackForRollback($callback);
+    }
+}
