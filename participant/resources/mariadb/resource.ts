@@ -1,5 +1,6 @@
 /** MariaDB and MySQL, by XA (protocols §A.14). */
 
+import { setTimeout as delay } from "node:timers/promises";
 import { isStronger, mysql, type IsolationName } from "../../../runtime/sql/index.ts";
 import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../sql-common/server.ts";
 import { Refusal } from "../../sql/refusal.ts";
@@ -24,6 +25,12 @@ const OWN_SETTINGS = [
   "unique_checks = 1",
   "sql_select_limit = 18446744073709551615",
 ];
+
+/**
+ * The server renews its tables of locks only if nobody has read them for a tenth of a second. Participants that share a
+ * server would keep them stale for each other, so all read at the same ticks of the calendar's clock.
+ */
+const LOCK_TICK_MS = 200;
 
 /** @throws NemconError CONFIG_INVALID */
 export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOptions): SqlServer {
@@ -70,7 +77,6 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
     },
     // MySQL limits only SELECTs, and MariaDB's limit leaves procedures out.
     limitsStatements: false,
-    // The server renews its tables of locks only if nobody has read them for a tenth of a second.
     lockLookMs: 110,
     tables: { marks: "nemcon_marks", nodes: "nemcon_nodes" },
     connect: (purpose) =>
@@ -118,6 +124,7 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       return branches.among(run, names);
     },
     lockWaits: async (run) => {
+      await delay(LOCK_TICK_MS - (Date.now() % LOCK_TICK_MS));
       const { rows } = await run(statement(lockWaitsOf(latest.isMysql)));
       return rows.map(([waiter, holder]) => ({ waiter: Number(waiter), holder: Number(holder) }));
     },

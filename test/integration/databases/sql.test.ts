@@ -118,25 +118,38 @@ for (const kind of allServerKinds)
       ]);
     });
 
-    test("a deadlock over two databases ends the younger transaction, long before the lock timeout", async () => {
-      const { client, a, b } = await twoBanks({ "times.lockWaitMs": "60000" });
-      const older = await client.begin();
-      await older.on("a").sql(ADD, [1, 1]);
-      const younger = await client.begin();
-      await younger.on("b").sql(ADD, [10, 1]);
-      const waits = younger
-        .on("a")
-        .sql(ADD, [10, 1])
-        .catch(() => null);
-      await older.on("b").sql(ADD, [1, 1]);
-      expect((await older.commit()).kind).toBe("committed");
-      await waits;
-      expect(await younger.commit()).toMatchObject({ kind: "aborted", reason: "CONFLICT" });
-      expect([await a.balances(), await b.balances()]).toEqual([
-        [101, 100],
-        [101, 100],
-      ]);
-    });
+    // On MariaDB and MySQL the looks of other participants could keep the server's tables of locks stale.
+    test.for(isPostgres ? [0] : [0, 3])(
+      "a deadlock over two databases ends the younger transaction, long before the lock timeout, beside %i slow statements",
+      async (others) => {
+        const { cluster, client, a, b } = await twoBanks({ "times.lockWaitMs": "60000" });
+        const slow = await client.begin({ timeoutMs: 600_000 });
+        for (let at = 0; at < others; at += 1) {
+          await cluster.bank(server, `slow${at}`, { "times.statementMs": "600000" });
+          slow
+            .on(`slow${at}`)
+            .sql("SELECT SLEEP(600)")
+            .catch(() => null);
+        }
+        const older = await client.begin();
+        await older.on("a").sql(ADD, [1, 1]);
+        const younger = await client.begin();
+        await younger.on("b").sql(ADD, [10, 1]);
+        const waits = younger
+          .on("a")
+          .sql(ADD, [10, 1])
+          .catch(() => null);
+        await older.on("b").sql(ADD, [1, 1]);
+        expect((await older.commit()).kind).toBe("committed");
+        await waits;
+        await slow.abort();
+        expect(await younger.commit()).toMatchObject({ kind: "aborted", reason: "CONFLICT" });
+        expect([await a.balances(), await b.balances()]).toEqual([
+          [101, 100],
+          [101, 100],
+        ]);
+      },
+    );
 
     test("a row that the application keeps locked is a conflict", async () => {
       const { client, a } = await twoBanks({ "times.lockWaitMs": "100" });
