@@ -55,11 +55,9 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     }
   }
 
-  test("doctor warns of change data capture, only where there is a binary log", async () => {
+  test("doctor warns of change data capture and of crashes, only where there is a binary log", async () => {
     for (const server of [primary(), copy()]) await server.create("examined");
-    const findings = await doctor(primary().urlOf("examined"));
-    expect(findings).toMatch(/^warning .*change data capture/m);
-    expect(findings.includes("A crash of MariaDB")).toBe(kind === "mariadb");
+    expect(await doctor(primary().urlOf("examined"))).toMatch(/^warning .*change data capture.*A crash of MariaDB/m);
     expect(await doctor(copy().urlOf("examined"))).not.toContain("binary log");
   });
 
