@@ -30,7 +30,7 @@ def run(database: sqlite3.Connection, statements: list[str]) -> str:
 
 
 class Shop(BaseHTTPRequestHandler):
-    """Joins as docs/reference/tickets.md describes it. With a framework, the package or a recipe does this."""
+    """Joins as docs/reference/tickets.md describes it. With a framework, its package does this."""
 
     def join(self, order: dict[str, object]) -> tuple[int, bytes]:
         sidecar, ticket = os.environ["NEMCON_URL"], {"Nemcon-Ticket": self.headers["Nemcon-Ticket"]}

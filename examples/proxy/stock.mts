@@ -15,7 +15,7 @@ function reserve({ item, quantity }: { item: string; quantity: number }): number
 const run = (statements: string[]) =>
   statements.map((sql) => Object.values(database.prepare(sql).get() ?? {})[0]).at(-1) as string;
 
-/** Joins as docs/reference/tickets.md describes it. With a framework, the library or a recipe does this. */
+/** Joins as docs/reference/tickets.md describes it. With a framework, the library does this. */
 async function join(request: IncomingMessage): Promise<number> {
   const headers = { "Content-Type": "application/json", "Nemcon-Ticket": String(request.headers["nemcon-ticket"]) };
   const post = async (path: string, body: string) => {
