@@ -6,13 +6,24 @@ import { expect, test } from "vitest";
 const read = (file: string): string => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
 const { version, files } = JSON.parse(read("package.json")) as { version: string; files: string[] };
 
-test("the Python package has the release's version, or pip would not upgrade it", () => {
-  expect(/^version = "(.*)"/m.exec(read("python/pyproject.toml"))?.[1]).toBe(version);
+test.for([
+  ["python/pyproject.toml", /^version = "(.*)"/m],
+  ["ruby/lib/nemcon/version.rb", /VERSION = "(.*)"/],
+  ["php/composer.json", /"version": "(.*)"/],
+  ["php/src/Nemcon.php", /VERSION = '(.*)'/],
+  ["java/pom.xml", /<version>(.*)<\/version>/],
+  ["java/src/main/java/invalid/nemcon/Middleware.java", /nemcon-spring-boot-starter\/(.*)"/],
+  ["java/README.md", /<version>(.*)<\/version>/],
+  ["go/nemcon.go", /Version = "(.*)"/],
+  ["go/README.md", /nemcon@v(.*)/],
+  ["docs/start/go.md", /nemcon@v(\S*)/],
+] as const)("%s has the release's version, or its installer would not upgrade it", ([file, pattern]) => {
+  expect(pattern.exec(read(file))?.[1]).toBe(version);
 });
 
-test("the Python package has the project's licence, also in the packed file", () => {
-  expect(read("python/LICENSE")).toBe(read("LICENSE"));
-  expect(files).toContain("python/LICENSE");
+test.for(["python", "ruby", "php", "java", "go"])("%s has the project's licence, also in the packed file", (folder) => {
+  expect(read(`${folder}/LICENSE`)).toBe(read("LICENSE"));
+  expect(files.filter((each) => each === folder || each === `${folder}/LICENSE`)).toHaveLength(1);
 });
 
 test("the changelog begins with this release, and names the commit of each earlier one", () => {
