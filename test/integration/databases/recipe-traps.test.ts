@@ -9,6 +9,7 @@ import { freePorts } from "../../../runtime/process/ports.ts";
 import { sharedPartsSite } from "../../contract/parts.ts";
 import { RESET } from "../../contract/serial.ts";
 import { TABLES } from "../../contract/suite.ts";
+import { sendJoined } from "../../orm/frameworks/joined.ts";
 import { FRAMEWORKS, isFrameworkMissing, startApplication, type Framework } from "../../orm/frameworks/launch.ts";
 import { shared } from "../../orm/shared.ts";
 import { isMissing } from "../../support/database-servers.ts";
@@ -47,6 +48,12 @@ const TRAPS: readonly Trap[] = [
   { name: "a streamed response", steps: ["STREAM"], cause: /streamed/, only: ["laravel"] },
   { name: "SQL in a new thread", steps: [`THREAD ${WRITE}`], cause: /another thread/, only: ["rails"] },
   { name: "SQL in a pool's thread", steps: [`POOL ${WRITE}`], cause: /another thread/, only: ["rails"] },
+  {
+    name: "SQL of another thread on the request's connection",
+    steps: [`EVAL own = db; Thread.new { own.execute("SELECT 1") }.join`],
+    cause: /connection was used in another thread/,
+    only: ["rails"],
+  },
   {
     name: "a conflict clause that rolls back",
     steps: ["INSERT OR ROLLBACK INTO room VALUES (7)"],
@@ -153,6 +160,65 @@ function describeTraps(framework: Framework, kind: "sqlite" | "postgres", site: 
     expect(names).toEqual(names.map(() => expect.stringMatching(`^nemcon-${framework}/\\d+\\.\\d+\\.\\d+$`)));
     expect(await named([])).toBeNull();
   });
+
+  test("a malformed ticket gets a 400, and a call within a transaction that has no ticket a 500", async () => {
+    const statusWith = async (headers: object) => (await fetch(...request(["LOG the handler ran"], headers))).status;
+    const all = [{ "Nemcon-Ticket": "a" }, { "Nemcon-Context": "unproxied" }, { "Nemcon-Context": "a".repeat(32) }];
+    expect(await Promise.all(all.map(statusWith))).toEqual([400, 500, 500]);
+    expect(application().log()).not.toContain("the handler ran");
+  });
+
+  test("a request can't join within a transaction that is open already", async () => {
+    const ended = await joined([WRITE], undefined, { "Open-Before": "1" });
+    expect(ended).toMatchObject({ outcome: "aborted", failure: expect.stringContaining("open before the request") });
+  });
+
+  test("rollback-only after the response is refused, since it could not abort any more", async () => {
+    const late = {
+      rails: "LATE EVAL Nemcon.set_rollback_only rescue Rails.logger.error($!.message)",
+      laravel: String.raw`TERMINATING EVAL rescue(\Nemcon\Laravel\Nemcon::setRollbackOnly(...));`,
+    };
+    expect(await joined([late[framework]])).toMatchObject({ outcome: "committed" });
+    await logs("was called after the response");
+  });
+
+  test.runIf(kind === "sqlite")(
+    "a request that fails leaves its ticket with the cause, which frees the file",
+    async () => {
+      const { client, participant } = site();
+      const tx = await client.begin();
+      await tx.on(participant).invite((ticket) => fetch(...request([WRITE, "RAISE"], { "Nemcon-Ticket": ticket })));
+      expect(await tx.commit()).toMatchObject({
+        kind: "aborted",
+        detail: expect.stringContaining("The request has failed"),
+      });
+    },
+  );
+
+  test.runIf(kind === "postgres")(
+    "work waits through an outage, and does not run if the decision is unknown",
+    async () => {
+      // A coordinator says `heuristic` only after an operator's step, and `forgotten` only after its retention.
+      const states: string[] = [];
+      const sidecar = createServer(({ method }, response) => {
+        const state = method === "GET" ? states.shift() : undefined;
+        response.writeHead(state ? 200 : 503).end(JSON.stringify({ state, reason: "UNAVAILABLE", detail: "down" }));
+      });
+      await once(sidecar.listen(0, "127.0.0.1"), "listening");
+      const own = await startApplication(
+        framework,
+        site().database,
+        `http://127.0.0.1:${(sidecar.address() as AddressInfo).port}`,
+      );
+      onTestFinished(async () => void (await Promise.all([own.close(), sidecar.close()])));
+      for (const state of ["heuristic", "forgotten", "committed"]) {
+        states.push(...(state === "committed" ? ["", "preparing", state] : [state]));
+        await sendJoined(site(), own, [`ON ABORT LOG ran without ${state}`, `AFTER COMMIT LOG ran after ${state}`]);
+        await expect.poll(() => own.log()).toContain(state === "committed" ? "ran after" : `is ${state}, so the work`);
+      }
+      expect(own.log().match(/ran \w+ \w+/g)).toEqual(["ran after committed"]);
+    },
+  );
 
   test.runIf(kind === "postgres")("a handler that retries after a conflict commits nothing", async () => {
     const retry = framework === "rails" ? ["TRY BEGIN", CONFLICT] : [`TRY RETRY ${CONFLICT}`];

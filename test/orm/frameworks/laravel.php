@@ -340,5 +340,8 @@ foreach (glob("$folder/routes/*.php") as $file) {
 }
 Route::any('/{path}', $listed)->where('path', '.*');
 
+if ($request->hasHeader('Open-Before')) {
+    $app->booted(fn () => DB::beginTransaction());
+}
 $kernel = $app->make(Illuminate\Contracts\Http\Kernel::class);
 $kernel->terminate($request, $kernel->handle($request)->send());

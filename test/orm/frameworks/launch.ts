@@ -42,6 +42,8 @@
  * | APPEND TEXT                       | Laravel: adds to the response's body after the middleware            |
  * | TERMINABLE step                   | Laravel's shop: in a route's terminable middleware                   |
  *
+ * With the header `Open-Before`, a local transaction begins before the request reaches the package.
+ *
  * A shop has a session, whose store the variable SESSIONS chooses: `server` (the default), `database` or `cookie`.
  * `GET /shop/add` puts an item into the cart. `GET /shop` shows the cart's size, the flash message, and a form that posts
  * `steps` to `/orders/shop`. In Laravel, `/orders/shop/blocking` also locks the session.

@@ -67,6 +67,8 @@ class Handled
 
   def call(env)
     steps = env["handled"] = []
+    return ActiveRecord::Base.transaction { @app.call(env) } if env.key?("HTTP_OPEN_BEFORE")
+
     @app.call(env).tap { Steps.new(steps.each, []).run_all }
   end
 end
