@@ -37,6 +37,9 @@ type postgresSession struct {
 	isolation  string
 	// mayBePrepared is also true if the answer to PREPARE was lost.
 	mayBePrepared bool
+	// isSending stays true after a panic in a query, as of a driver.Valuer. Then database/sql never frees the
+	// connection, and to close it would block.
+	isSending bool
 }
 
 // A savepoint stands for a transaction of the application, and knows what would have ended with that.
@@ -93,6 +96,10 @@ func (s *postgresSession) exec(ctx context.Context, text string, values ...any) 
 }
 
 func (s *postgresSession) prepare(ctx context.Context) error {
+	// lib/pq sends a statement even if its context has ended.
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	s.mayBePrepared = true
 	return s.exec(ctx, s.prepareSQL)
 }
@@ -101,7 +108,11 @@ func (s *postgresSession) prepare(ctx context.Context) error {
 func (s *postgresSession) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 	defer cancel()
-	if s.exec(ctx, "ROLLBACK") != nil {
+	err := s.exec(ctx, "ROLLBACK")
+	if s.isSending {
+		return
+	}
+	if err != nil {
 		discard(s.connection)
 	}
 	_ = s.connection.Close()
@@ -163,7 +174,10 @@ func (s *postgresSession) send(ctx context.Context, given statement, _ sqltext.F
 		err    error
 	)
 	if given.wantsRows {
+		hasPanicked := s.isSending
+		s.isSending = true
 		result.rows, err = holdRows(s.connection.QueryContext(ctx, text, given.values...))
+		s.isSending = hasPanicked
 	} else {
 		result.counts, err = countsOf(s.connection.ExecContext(ctx, text, given.values...))
 	}

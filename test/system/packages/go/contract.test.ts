@@ -6,6 +6,7 @@ import { testRaces } from "../../../contract/races.ts";
 import { describeContract, sharedStages } from "../../../contract/suite.ts";
 import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
+import { isPgbouncerMissing, pgbouncer } from "../../../support/pgbouncer.ts";
 import { DRIVERS, sharedService } from "./service.ts";
 
 const FIRST_CASES = rules.map((rule) => ({ ...rule, cases: rule.cases.slice(0, 3) }));
@@ -16,6 +17,22 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
   describe.for(DRIVERS)("on the driver %s", (driver) => {
     const stage = stages(`go${driver}`, (url) => start(driver, url), { outbox: "outbox" });
     describeContract(stage, "go", driver === "pgx" || inSoak ? rules : FIRST_CASES);
+    testRaces(stage, "go");
+  });
+
+  describe("over a pgxpool.Pool", () => {
+    const stage = stages("gopgxpool", (url) => start("pgxpool", url));
+    testRaces(stage, "go");
+  });
+
+  describe.skipIf(isPgbouncerMissing)("behind PgBouncer in transaction mode", () => {
+    const stage = stages("gopooled", async (direct) => {
+      let closePooler = () => Promise.resolve();
+      const settings = { pool_mode: "transaction", server_reset_query_always: 1 };
+      const { url } = await pgbouncer(direct, settings, (close) => void (closePooler = close));
+      const puppet = await start("pgx", `${url}?default_query_exec_mode=exec`);
+      return { ...puppet, close: () => puppet.close().then(closePooler) };
+    });
     testRaces(stage, "go");
   });
 

@@ -9,7 +9,7 @@ import { buildWithModule } from "../../proxy/services/go.ts";
 
 /** The names under which pgx and lib/pq register. */
 export const DRIVERS = ["pgx", "postgres"] as const;
-export type Driver = (typeof DRIVERS)[number];
+type Driver = (typeof DRIVERS)[number] | "pgxpool";
 
 /** Builds the program once for a file's tests. @returns what starts it */
 export function sharedService() {
@@ -23,8 +23,8 @@ export function sharedService() {
       close: () => rmSync(directory, { recursive: true }),
     };
   });
-  return (driver: Driver, url: string, { poolSize = 0, env = {} } = {}): Promise<Puppet> => {
+  return (driver: Driver, url: string, { poolSize = 0 } = {}): Promise<Puppet> => {
     const address = `${url}${url.includes("?") ? "&" : "?"}sslmode=disable`;
-    return startPuppet([...built().command, driver, address, String(poolSize)], built().directory, env);
+    return startPuppet([...built().command, driver, address, String(poolSize)], built().directory);
   };
 }

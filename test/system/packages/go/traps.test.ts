@@ -1,8 +1,5 @@
 /** What is particular to Go and database/sql. The handlers are in service/traps.go. */
 
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Puppet } from "../../../contract/puppet.ts";
 import { sharedCoordinator, sharedServer } from "../../../integration/databases/enlist/servers.ts";
@@ -29,6 +26,7 @@ const SAME = [
   ["a commit after a caught error", "commit-after-error", "200 true <nil>", "a"],
   ["a transaction that its context rolls back", "cancelled-transaction", "200 ok", "a"],
   ["a short statement whose context ends", "timeout", "200 true <nil>", "a"],
+  ["a transaction after such a statement", "timeout-in-transaction", "200 context deadline exceeded true", ""],
   ["a local statement_timeout", "statement-timeout", "200 57014<nil> <nil>", "a"],
   ["a tenant by set_config", "tenant", "200 []", "a"],
   ["a session's setting on a sql.Conn", "session", "200 <nil>", "a"],
@@ -50,6 +48,7 @@ const REFUSED = [
   ["read-beside-tenant", "INVALID_REQUEST A second connection"],
   ["copy", "INVALID_REQUEST COPY"],
   ["long-timeout", "OPERATION_FAILED .*statement_timeout"],
+  ["panicking-value", "OPERATION_FAILED .*panicked"],
   ["text-commit", "INVALID_REQUEST COMMIT .*BeginTx"],
   ["computed-name", "INVALID_REQUEST .*set_config"],
   ["temporary", "INVALID_REQUEST .*temporary"],
@@ -94,8 +93,8 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
     const joined = async (...given: Parameters<typeof order>) => [...(await order(...given)), await takeSales()];
     const matching = (pattern: string): unknown => expect.stringMatching(pattern);
 
-    async function ownService(options: Parameters<typeof start>[2]): Promise<Puppet> {
-      const service = await start(driver, site().database, options);
+    async function ownService(options: Parameters<typeof start>[2], query = ""): Promise<Puppet> {
+      const service = await start(driver, site().database + query, options);
       onTestFinished(async () => void (await service.close()));
       return service;
     }
@@ -150,22 +149,33 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       expect([await post("late-error"), await takeSales()]).toEqual(expected);
     });
 
-    test("work after the decision survives a panic, and the sidecar knows of it until it is done", async () => {
-      let [announced, ended] = [0, 0];
-      const sidecar = createServer((_, response) => {
-        announced += 1;
-        response.on("close", () => void (ended += 1)).flushHeaders();
+    test("work after the decision survives a panic of earlier work", async () => {
+      await order("effects", "commit");
+      await expect.poll(() => server().sql(name, "DELETE FROM sale RETURNING id")).toEqual([["committed"]]);
+    });
+
+    test("a stronger level needs a pool at that level, where LOCK TABLE is refused", async () => {
+      expect(await joined("serializable", "commit")).toEqual([
+        matching("default_transaction_isolation"),
+        "aborted",
+        "",
+      ]);
+      const service = await ownService({}, "?default_transaction_isolation=serializable");
+      expect(await joined("serializable", "commit", service)).toEqual(["200 <nil>", "committed", "a"]);
+      expect(await joined("lock-table", "commit", service)).toEqual([matching("LOCK TABLE"), "aborted", ""]);
+    });
+
+    test("a caller that disconnects commits nothing", async () => {
+      const [tx, hangUp] = [await site().client.begin(), new AbortController()];
+      const writers = () => server().sql(name, "SELECT count(*) FROM pg_locks WHERE relation = 'sale'::regclass");
+      await tx.on(name).invite(async (ticket) => {
+        const init = { method: "POST", headers: { "Nemcon-Ticket": ticket }, signal: hangUp.signal };
+        fetch(`${site().service.origin}/traps/abandoned`, init).catch(String);
+        await expect.poll(writers).toEqual([["1"]]);
+        hangUp.abort();
+        await expect.poll(writers).toEqual([["0"]]);
       });
-      await once(sidecar.listen(0, "127.0.0.1"), "listening");
-      onTestFinished(() => void sidecar.close());
-      const NEMCON_URL = `http://127.0.0.1:${(sidecar.address() as AddressInfo).port}`;
-      const service = await ownService({ env: { NEMCON_URL } });
-      const tx = await site().client.begin();
-      await tx.on(name).invite((ticket) => post("effects", ticket, service));
-      expect([announced, ended]).toEqual([1, 0]);
-      await tx.commit();
-      await expect.poll(() => ended).toBe(1);
-      expect(await takeSales()).toBe("committed");
+      expect([(await tx.commit()).kind, await takeSales()]).toEqual(["aborted", ""]);
     });
 
     test("requests for one row come through a pool that is smaller than their number", async () => {

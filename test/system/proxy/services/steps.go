@@ -64,6 +64,8 @@ func runStep(tx *gorm.DB, response http.ResponseWriter, request *http.Request, s
 			syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {}
 		}
+	case "LATER":
+		nemcon.AfterCommit(request.Context(), func(ctx context.Context) { tx.WithContext(ctx).Exec(rest) })
 	case "TRY":
 		runStep(tx, response, request, rest)
 	case "ROW":

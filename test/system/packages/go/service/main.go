@@ -11,6 +11,8 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/jmoiron/sqlx"
 	_ "github.com/lib/pq"
 	"gorm.io/driver/postgres"
@@ -38,6 +40,9 @@ func check(err error) {
 
 func main() {
 	open := func(options ...nemcon.Option) *sql.DB {
+		if os.Args[1] == "pgxpool" {
+			return nemcon.Enlist(stdlib.OpenDBFromPool(must(pgxpool.New(context.Background(), os.Args[2]))), options...)
+		}
 		pool := must(sql.Open(os.Args[1], os.Args[2]))
 		pool.SetMaxIdleConns(10)
 		return nemcon.Enlist(pool, options...)

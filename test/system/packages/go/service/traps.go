@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"sync"
@@ -18,6 +19,10 @@ type status int
 type Sale struct{ ID string }
 
 func (Sale) TableName() string { return "sale" }
+
+type panickingValue struct{}
+
+func (panickingValue) Value() (driver.Value, error) { panic("the value has a bug") }
 
 const sell = "INSERT INTO sale VALUES ($1)"
 
@@ -223,6 +228,26 @@ var traps = map[string]func(context.Context) any{
 		own, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		defer cancel()
 		return after("SELECT pg_sleep(600)")(own)
+	},
+	"panicking-value": func(ctx context.Context) any {
+		check(exec(ctx, db, sell, "a"))
+		return db.QueryRowContext(ctx, "SELECT $1::text", panickingValue{}).Err()
+	},
+	"serializable": func(ctx context.Context) any {
+		return orm.WithContext(ctx).Transaction(func(tx *gorm.DB) error { return tx.Create(&Sale{"a"}).Error },
+			&sql.TxOptions{Isolation: sql.LevelSerializable})
+	},
+	"lock-table": after("LOCK TABLE counter"),
+	"timeout-in-transaction": withTx(func(ctx context.Context, tx *sql.Tx) any {
+		own, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+		defer cancel()
+		exec(own, tx, "INSERT INTO sale SELECT 'x' FROM pg_sleep(0.4)")
+		return fmt.Sprint(own.Err(), tx.Commit() != nil)
+	}),
+	"abandoned": func(ctx context.Context) any {
+		check(exec(ctx, db, sell, "a"))
+		<-ctx.Done()
+		return "ok"
 	},
 	"text-commit":   after("COMMIT"),
 	"computed-name": after("SELECT set_config('app.' || 'a', 'b', true)"),
