@@ -26,10 +26,10 @@ final class LateWork implements ServletRequestListener, SmartLifecycle {
   private static final int STOP_TIMEOUT_SECONDS = 10;
 
   /**
-   * A stop reaches this phase after the web server, and before the executors that a listener may
-   * use.
+   * A stop reaches this phase when the web server has finished its requests, and before it
+   * interrupts its threads.
    */
-  private static final int PHASE = DEFAULT_PHASE - 4096;
+  private static final int PHASE = DEFAULT_PHASE - 1536;
 
   private final Set<CompletableFuture<Void>> unfinished = ConcurrentHashMap.newKeySet();
   private final Executor threads =
