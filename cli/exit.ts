@@ -3,6 +3,7 @@
 import { CommanderError } from "commander";
 import type { TransactionAborted } from "../client/index.ts";
 import { exit, NemconError, type ExitCode } from "../runtime/errors/index.ts";
+import { priorityPrefix } from "../runtime/text/index.ts";
 import type { Output } from "./output.ts";
 
 /** Whether --json is given. Checked before the arguments are parsed, so that errors in them are printed as JSON too. */
@@ -20,7 +21,12 @@ export function report(thrown: unknown, output: Output): ExitCode {
     const more = { ...(retryAfterMs === null ? {} : { retryAfterMs }), ...details };
     output.document({ error: { reason, message, ...more } });
   } else {
-    output.note(`${output.noteStyle("red", "nemcon:")} ${output.noteStyle("bold", error.reason)}: ${error.message}`);
+    output.note(
+      `${output.noteStyle("red", "nemcon:")} ${output.noteStyle("bold", error.reason)}: ${error.message}`.replaceAll(
+        /^/gm,
+        priorityPrefix("error"),
+      ),
+    );
     if (error.reason === "INTERNAL" && error.cause instanceof Error) output.note(error.cause.stack ?? "");
   }
   return error.exitCode;

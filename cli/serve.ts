@@ -18,6 +18,7 @@ import {
 } from "../runtime/config/index.ts";
 import { openLog, type Log, type OpenLog } from "../runtime/logs/index.ts";
 import type { Misconfiguration } from "../runtime/node/index.ts";
+import { notifyReady } from "../runtime/process/index.ts";
 import { forcedWrite } from "./arguments.ts";
 import type { Json } from "../service/index.ts";
 import type { Shell } from "./shell.ts";
@@ -187,7 +188,10 @@ export async function runServer(
     flushCompileCache();
     const stopped = Promise.race(stopsWithStdin ? [aborted(signal), stdinEnded()] : [aborted(signal)]);
     const isReady = await Promise.race([server.ready.then(() => true), stopped.then(() => false)]);
-    if (isReady) onReady(server.address);
+    if (isReady) {
+      onReady(server.address);
+      await notifyReady().catch((error: unknown) => log.error(`systemd has not heard of the start: ${String(error)}`));
+    }
     await stopped;
     await server.close();
     shell.exitCode = exit.done;

@@ -2,11 +2,13 @@
 
 import { pino, stdTimeFunctions, type DestinationStream, type Logger } from "pino";
 import { isError, NemconError } from "../errors/index.ts";
+import { priorityPrefix } from "../text/index.ts";
 import { Lines } from "./lines.ts";
 
 export type Log = Logger;
 
 const STDERR = 2;
+const LEVEL = /^\{"level":"(\w+)"/;
 
 export interface LogOptions {
   /** The lowest level that is written. */
@@ -53,7 +55,8 @@ export function openLog({ level, bindings, stream }: LogOptions): OpenLog {
     formatters: { level: (label: string) => ({ level: label }) },
     serializers: { err: errorFields, error: errorFields },
   };
-  const log = pino(options, stream ?? lines);
+  const withPriority = { write: (line: string) => lines.write(priorityPrefix(LEVEL.exec(line)?.[1] ?? "") + line) };
+  const log = pino(options, stream ?? (priorityPrefix("info") === "" ? lines : withPriority));
   return { log, flush: () => lines.flush() };
 }
 

@@ -7,3 +7,4 @@ export { charsetOf, decodeText, WrongEncoding } from "./encoding.ts";
 export { readPemFile, readTextFile } from "./files.ts";
 export { withoutSecrets } from "./secrets.ts";
 export { bytesIn, millisecondsIn } from "./units.ts";
+export { priorityPrefix } from "./journald.ts";
