@@ -17,6 +17,7 @@ import {
   type WholeResponse,
 } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
+import { WANTS_RERUN } from "../runtime/values/index.ts";
 import { headerOf } from "./headers.ts";
 import { isFailure, type HeldRequest } from "./held.ts";
 import { KeyOwners } from "./keys.ts";
@@ -156,7 +157,10 @@ export class AtomicRequests {
       this.lastSuspect = delivered.catch(() => undefined);
       return delivered;
     };
+    // A connection to the database may have died alone. After three such reruns the client gets its 503.
+    const rerun = { [WANTS_RERUN]: () => runs.at(-1)?.answer?.failure?.startsWith("RESOURCE_FAILED") === true };
     const outcome = await client.transact(attempt, {
+      ...rerun,
       timeoutMs: Math.max(1, Math.ceil(atomic.budget.deadlineMs - performance.now())),
       tickets: [participant],
       ...(round !== null && { key: round.key, keyAt: participant }),

@@ -34,10 +34,10 @@ describe.skipIf(isMissing("postgres"))("Go under its sidecar", () => {
   }
   const takeOrders = () => postgres.sql("shop", "DELETE FROM orders RETURNING name");
 
-  test("a request that loses its connection gets a 503, and its repeat commits once", async () => {
+  test("a request that loses its connection runs again, and gets a 503 if it always does", async () => {
     const lose = "TRY SELECT pg_terminate_backend(pg_backend_pid()) WHERE nextval('runs') = 1";
-    const order = () => post("INSERT INTO orders VALUES ('a')", lose);
-    expect([await order(), await order()]).toEqual([503, 200]);
+    expect(await post("INSERT INTO orders VALUES ('x')", "SELECT pg_terminate_backend(pg_backend_pid())")).toBe(503);
+    expect(await post("INSERT INTO orders VALUES ('a')", lose)).toBe(200);
     await expect.poll(takeOrders).toEqual([["a"]]);
   });
 
