@@ -136,9 +136,7 @@ export async function expectCase(
 export function describeContract(stage: SharedStage, implementation: Implementation, chosen = rules): void {
   const database = implementation === "mysql" ? "mysql" : "postgres";
   for (const { rule, cases } of chosen) {
-    const own = cases.filter(
-      (each) => (each.database ?? database) === database && !(each.sent && implementation === "spring"),
-    );
+    const own = cases.filter((each) => (each.database ?? database) === database);
     if (own.length > 0)
       describe(`rule: ${rule}`, () => {
         test.for(own.map((each) => [each.case, each] as const))("%s", async ([, given]) => {
