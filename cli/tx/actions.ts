@@ -135,6 +135,8 @@ export function show(shell: Shell, address: string, id: string): Promise<void> {
   });
 }
 
+const ONLY_OWN = "Each coordinator lists only its own: nemcon members names the others, and the console searches all.";
+
 export function list(shell: Shell, address: string, state: string, limit: number): Promise<void> {
   return using(shell, address, 0, async (coordinator, caller) => {
     const { output } = shell;
@@ -150,7 +152,7 @@ export function list(shell: Shell, address: string, state: string, limit: number
     else if (found.length > 0) output.answer(transactionTable(found));
     else if (state === "in-doubt")
       output.answer("No transactions of this coordinator. To ask all servers: nemcon operator in-doubt");
-    else output.answer("No transactions.");
+    else output.answer(`No transactions of the coordinator at ${address}. ${ONLY_OWN}`);
     if (pageToken !== "") output.note("There are more: raise --limit.");
     return exit.done;
   });

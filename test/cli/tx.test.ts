@@ -176,6 +176,10 @@ test("list has what was submitted, newest first, and says when there is more", a
   expect(more).toBe(true);
 });
 
+test("an empty list says whose it is", async () => {
+  expect((await tx("list", "--state", "heuristic")).stdout).toContain(`of the coordinator at ${address}. Each`);
+});
+
 test("watch with an id ends with the transaction, and its exit code is the outcome", async () => {
   const id = await begun();
   const watching = start(["tx", "watch", id, "--json"], { NEMCON_COORDINATOR: address });
