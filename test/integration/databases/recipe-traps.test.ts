@@ -68,6 +68,12 @@ const TRAPS: readonly Trap[] = [
   },
   { name: "a change of the schema", steps: ["CREATE TABLE t (n)"], cause: /schema/, only: ["sqlite"] },
   {
+    name: "a statement that PostgreSQL refuses in a transaction",
+    steps: ["CREATE INDEX CONCURRENTLY ON seen (n)"],
+    cause: /failed with 25001/,
+    only: ["postgres"],
+  },
+  {
     name: "a lost connection",
     steps: ["SELECT pg_terminate_backend(pg_backend_pid())"],
     cause: /rolled back: RESOURCE_FAILED /,
@@ -210,7 +216,7 @@ function describeTraps(framework: Framework, kind: "sqlite" | "postgres", site: 
         site().database,
         `http://127.0.0.1:${(sidecar.address() as AddressInfo).port}`,
       );
-      onTestFinished(async () => void (await Promise.all([own.close(), sidecar.close()])));
+      onTestFinished(async () => void (await own.close().finally(() => sidecar.close())));
       for (const state of ["heuristic", "forgotten", "committed"]) {
         states.push(...(state === "committed" ? ["", "preparing", state] : [state]));
         await sendJoined(site(), own, [`ON ABORT LOG ran without ${state}`, `AFTER COMMIT LOG ran after ${state}`]);
@@ -238,6 +244,14 @@ function describeTraps(framework: Framework, kind: "sqlite" | "postgres", site: 
     const [, init] = request([WRITE], { "Nemcon-Ticket": `c.unknown~${"a".repeat(22)}` });
     const response = await fetch(`${alone.origin}/steps`, init);
     expect(response.headers.get("nemcon-failure"), alone.log()).toMatch(/^PARTICIPANT_UNREACHABLE /);
+  });
+
+  test.runIf(framework === "laravel")("a new connection aborts also if only its PDO is used", async () => {
+    const replace = String.raw`EVAL \Illuminate\Support\Facades\DB::connection()->setPdo(new \PDO('sqlite::memory:'));`;
+    expect(await joined([WRITE, replace])).toMatchObject({
+      outcome: "aborted",
+      failure: expect.stringContaining("replaced"),
+    });
   });
 
   test.runIf(framework === "laravel")("one rollBack too many does nothing, as without a ticket", async () => {
