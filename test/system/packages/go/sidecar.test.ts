@@ -46,7 +46,9 @@ describe.skipIf(isMissing("postgres"))("Go under its sidecar", () => {
     await holder.connect();
     onTestFinished(() => holder.end());
     await holder.query("SELECT pg_advisory_lock(1)");
-    expect(await post("LATER SELECT pg_advisory_xact_lock(1)", "LATER INSERT INTO orders VALUES ('b')")).toBe(200);
+    expect(
+      await post("LATER SELECT pg_advisory_xact_lock(1), pg_sleep(1)", "LATER INSERT INTO orders VALUES ('b')"),
+    ).toBe(200);
     const stopped = sidecar.kill("SIGTERM");
     await expect.poll(() => post().catch(() => "refused")).toBe("refused");
     await holder.query("SELECT pg_advisory_unlock(1)");
