@@ -143,7 +143,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       else
         for (const [tenant, followed] of Object.entries({ own: "200 ok", north: "Add a TaskDecorator" })) {
           expect.soft(await joined(`follow?tenant=${tenant}`)).toEqual(["200 [a]", "committed", ["a"]]);
-          await expect.poll(post("followed"), { message: "a listener never changes its tenant" }).toContain(followed);
+          await expect
+            .poll(() => post("followed")(), { message: "a listener never changes its tenant" })
+            .toContain(followed);
         }
       for (const path of ["sell", "idle"]) expect.soft(await post(path)("made up")).toContain("400 TICKET_REFUSED");
       expect(await server.sql(other, "TABLE sale")).toEqual([]);

@@ -2,6 +2,8 @@ package shop;
 
 import invalid.nemcon.Nemcon;
 import jakarta.persistence.*;
+import jakarta.servlet.ServletResponse;
+import jakarta.servlet.ServletResponseWrapper;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.StringReader;
 import java.net.URI;
@@ -29,15 +31,18 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.restclient.RestTemplateBuilder;
 import org.springframework.boot.web.error.*;
+import org.springframework.boot.web.server.context.WebServerApplicationContext;
 import org.springframework.cache.concurrent.ConcurrentMapCache;
 import org.springframework.cache.transaction.TransactionAwareCacheDecorator;
 import org.springframework.context.ApplicationContext;
+import org.springframework.context.SmartLifecycle;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.i18n.LocaleContextHolder;
 import org.springframework.core.annotation.Order;
 import org.springframework.core.task.TaskDecorator;
 import org.springframework.jdbc.core.ConnectionCallback;
 import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.support.JdbcTransactionManager;
 import org.springframework.security.authentication.TestingAuthenticationToken;
 import org.springframework.security.core.context.SecurityContextHolder;
 import org.springframework.transaction.PlatformTransactionManager;
@@ -225,6 +230,34 @@ public class Shop {
     };
   }
 
+  /** Notes how many listeners have sold when the web server is about to end its threads. */
+  @Bean
+  SmartLifecycle stopProbe() {
+    return new SmartLifecycle() {
+      @Override
+      public void start() {}
+
+      @Override
+      public void stop() {
+        commit(
+            () ->
+                jdbc.update(
+                    "INSERT INTO sale (id) SELECT 'stopped after ' || count(*) FROM sale WHERE id ="
+                        + " 'a-after'"));
+      }
+
+      @Override
+      public boolean isRunning() {
+        return true;
+      }
+
+      @Override
+      public int getPhase() {
+        return WebServerApplicationContext.START_STOP_LIFECYCLE_PHASE + 1;
+      }
+    };
+  }
+
   @Bean
   static ErrorPageRegistrar errorPage() {
     return registry -> registry.addErrorPages(new ErrorPage("/page"));
@@ -259,6 +292,13 @@ public class Shop {
       case "redirect" -> response.sendRedirect("/log");
       case "error" -> response.sendError(409);
       case "stop" -> new Thread(() -> SpringApplication.exit(context)).start();
+      case "past-wrapper" -> {
+        ServletResponse inner = response;
+        while (inner instanceof ServletResponseWrapper wrapper) {
+          inner = wrapper.getResponse();
+        }
+        inner.flushBuffer();
+      }
       case "empty" -> response.setStatus(204);
       default -> {
         response.setContentType("text/plain");
@@ -275,6 +315,9 @@ public class Shop {
       }
       case "flush" -> commit(() -> sell("flushed"));
       case "idle" -> commit(() -> afterCommit(() -> LOG.add("idle")));
+      case "own-manager" ->
+          new TransactionTemplate(new JdbcTransactionManager(source))
+              .executeWithoutResult(status -> afterCommit(() -> LOG.add("own")));
       case "lock" -> commit(this::sellUnderLock);
       case "resources" -> {
         commit(() -> collect("a"));
@@ -342,6 +385,11 @@ public class Shop {
                   Nemcon.outside(this::audit);
                 }
               });
+      case "left-open" -> {
+        var own = source.getConnection();
+        own.setAutoCommit(false);
+        own.createStatement().execute("INSERT INTO sale (id) VALUES ('a')");
+      }
       case "table-ids" ->
           commit(
               () -> {
@@ -511,7 +559,10 @@ public class Shop {
   void useLargeObjects() {
     rollBack(
         () -> {
-          sell("a").note = "lost";
+          var sale = new Sale();
+          sale.id = "a";
+          sale.note = "lost";
+          entities.persist(sale);
           entities.flush();
         });
     commit(() -> sell("b").note = "kept");

@@ -166,7 +166,8 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
     const overwriting = undecided("overwrite");
     const waiting = "SELECT 1 FROM pg_locks WHERE NOT granted AND waitstart < clock_timestamp() - interval '50 ms'";
     await expect.poll(() => postgres.sql("shop", waiting)).toHaveLength(1);
-    await holder.query("COMMIT").finally(() => holder.end());
+    await holder.query("COMMIT");
+    await holder.end();
     const { response, transaction } = await overwriting;
     await transaction.abort();
     return response.headers.get("Nemcon-Failure");
@@ -184,6 +185,7 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
       ],
       ["an event of the last flush follows the decision", "flush", "flushed|flushed", "|"],
       ["a transaction without a statement follows the decision", "idle", "|idle", "|"],
+      ["a transaction of a manager that is no bean follows the decision", "own-manager", "|own", "|"],
       ["a synchronization releases its thread's lock", "lock", "a|unlocked at 0", "|unlocked at 1"],
       [
         "each transaction has resources of its own",
@@ -268,6 +270,7 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
 
     test.for([
       ["audit", "REQUIRES_NEW"],
+      ["left-open", "left open"],
       ["table-ids", "TABLE generator"],
       ["cached-entity", "second-level cache .* of rate"],
     ] as const)("%s is refused by name", async ([way, cause]) => {
@@ -292,6 +295,22 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
         "committed",
       ]);
       await expect.poll(state).toBe("|idle");
+    });
+
+    test("a response that has left past the filter is broken off, and its work is not prepared", async () => {
+      const transaction = await begin();
+      const url = `${shop.origin}/orders/batch?then=past-wrapper`;
+      await transaction.on("shop").invite((ticket) => post(url, { "Nemcon-Ticket": ticket }).catch(String));
+      expect([(await transaction.commit()).kind, await state()]).toEqual(["aborted", "|"]);
+    });
+
+    test("the work after a decision outlasts a restart of the sidecar", async () => {
+      const { transaction } = await undecided("lock");
+      const sidecar = group.all.find(({ place }) => place.name === "shop")!;
+      await sidecar.kill();
+      await sidecar.start();
+      const isCommitted = (await transaction.commit()).kind === "committed";
+      await expect.poll(state).toBe(isCommitted ? "a|unlocked at 0" : "|unlocked at 1");
     });
 
     test("the guard is on", async () => expect(await overwriteHeldRow()).toMatch(/^CONFLICT/));
@@ -321,11 +340,13 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
 
     test("nemcon.guard turns the guard off", async () => expect(await overwriteHeldRow()).toBeNull());
 
-    test("a stop keeps the pool open for the work after a decision", async () => {
+    test("a stop waits for the work after a decision", async () => {
       const { transaction } = await undecided("listeners", "stop");
       await expect.poll(() => fetch(`${shop.origin}/log`).then(String, () => "closed")).toBe("closed");
       await transaction.commit();
-      await expect.poll(() => postgres.sql("shop", "SELECT id FROM sale WHERE id = 'a-after'")).toHaveLength(1);
+      await expect
+        .poll(() => postgres.sql("shop", "SELECT id FROM sale WHERE id > 's'"))
+        .toEqual([["stopped after 1"]]);
     });
   });
 });
