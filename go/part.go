@@ -20,7 +20,8 @@ var errPartEnded = errors.New("nemcon: the request of this transaction has answe
 // its session. Its first failure ends all of it, whatever the handler answers.
 type part struct {
 	db      *database
-	ctx     context.Context // It ends with the request's context, or when the part is closed.
+	request context.Context
+	ctx     context.Context // It ends a moment after the request's context, or when the part is closed.
 	cancel  context.CancelFunc
 	session *postgresSession // Only the goroutine that has the turn may use it.
 
@@ -60,7 +61,7 @@ func join(ctx context.Context, db *database, ticket string) (*part, *Failure) {
 	if failure != nil {
 		return nil, failure
 	}
-	p := &part{db: db, session: session, changed: make(chan struct{})}
+	p := &part{db: db, request: ctx, session: session, changed: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	p.decision.known = make(chan struct{})
 	openParts.Store(p, nil)
@@ -178,8 +179,8 @@ func (p *part) finish(reportsSuccess bool) {
 	if !mayPrepare {
 		return
 	}
-	if err := p.session.prepare(p.ctx); err != nil {
-		p.update(func() { p.ending.failure = failureOf(p.ctx, err) })
+	if err := p.session.prepare(p.request); err != nil {
+		p.update(func() { p.ending.failure = failureOf(p.request, err) })
 	}
 }
 
