@@ -177,6 +177,23 @@ test(
   },
 );
 
+test("a text of digits to which an integer refers commits as the request saw it, or aborts by name", async () => {
+  const schemaOf = (parent, child) =>
+    `CREATE TABLE t0 (id ${parent} PRIMARY KEY, note) WITHOUT ROWID; INSERT INTO t0 VALUES ('3', 0), ('07', 0), ('a', 0);
+     CREATE TABLE t1 (id ${child} REFERENCES t0); CREATE INDEX by_id ON t1 (id)`;
+  const part = await serve([schemaOf("TEXT", "INTEGER"), schemaOf("", "INTEGER"), schemaOf("TEXT", "TEXT")]);
+  for (const statement of [
+    "UPDATE t0 SET id = id, note = 1 WHERE id = '3'",
+    "DELETE FROM t0 WHERE id = '07'",
+    "INSERT INTO t0 SELECT '08', 0 UNION SELECT '09', 0",
+  ]) {
+    for (const at of [0, 1]) expect(await part(at, [statement])).toMatch(/^committed$|turned a text of t0.id/);
+    expect(await part(2, [statement])).toBe("committed");
+  }
+  for (const at of [0, 1]) expect(await part(at, ["DELETE FROM t0 WHERE id = 'a'"])).toBe("committed");
+  expect(await part(1, ["INSERT INTO t0 VALUES (20, 0)"])).toBe("committed");
+});
+
 test("a rounded price and a replaced NOCASE commit as the request saw them, or abort by name", async () => {
   const priced = "CREATE TABLE t0 (price REAL, gross AS (round(price * 1.19, 2))";
   const part = await serve(

@@ -18,6 +18,7 @@ import type { HiddenTriggers } from "../prepare/hidden-triggers.ts";
 import { obstacleOf, type Obstacle } from "../prepare/verdict.ts";
 import { applyChecked } from "../rows/apply.ts";
 import { pinRowidsOf, type SqliteBranch } from "../rows/branch.ts";
+import { Miscount } from "../rows/images.ts";
 import { FILE_TURN, tableLock } from "../rows/locks.ts";
 import type { FileWatch } from "./file-watch.ts";
 import type { OpenBranches } from "./open.ts";
@@ -144,6 +145,9 @@ export class PartCalls {
         journal.exec(FLUSH_INDEXES.join(";"));
         if (rows.prepare(index.totals).get()?.[0] !== totals) throw directIndexWrite(index);
       }
+    } catch (error) {
+      // The rows are another program's word, and nothing has been promised yet.
+      throw error instanceof Miscount ? refused(`The request's rows do not fit the file: ${error.message}.`) : error;
     } finally {
       if (journal.inTransaction) journal.exec("ROLLBACK");
       session.read();

@@ -11,6 +11,7 @@ import { keyNames, rowKeyText, type Rows } from "../rows/rows.ts";
 import { BranchSize, bytesOfChange } from "../rows/size.ts";
 import type { PartCapture } from "./capture.ts";
 import { checkCollation, type ReadRow } from "./computed.ts";
+import { checkListedKey } from "./garbled-keys.ts";
 import { otherWriterOf, type WatchedIndex } from "./indexes.ts";
 import { WRITE_COUNT } from "./script.ts";
 import { whyUnwritable } from "./triggers.ts";
@@ -140,6 +141,7 @@ function rowsIn(lines: readonly Fields[], { capture, earlier }: OpenRequest, com
       hasArrived,
       isReplaced: hasArrived && table.indexing !== null,
     };
+    checkListedKey(capture.schema, row, committed);
     size.add(bytesOfChange(table, row));
     rows.set(name, row);
   }

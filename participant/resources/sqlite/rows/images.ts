@@ -103,6 +103,8 @@ function tryUpdate(rows: Rows, table: Table, { key, before, after }: Update): bo
   }
 }
 
+export class Miscount extends Error {}
+
 /**
  * What `write` says that it changed, against what SQLite counted. More: a trigger or a cascade ran on a
  * connection that must have none. Fewer: a row was not where it was seen. A search index adds writes of its own to SQLite's
@@ -115,7 +117,7 @@ export function counted(rows: Rows, schema: Schema, write: () => number): void {
   const expected = write();
   const changed = count() - start;
   if (hasIndexes && !rows.areTriggersHidden()) throw new Error("images were written on a connection with triggers");
-  if (changed !== expected) throw new Error(`${expected} row(s) were to change and ${changed} did`);
+  if (changed !== expected) throw new Miscount(`${expected} row(s) were to change and ${changed} did`);
 }
 
 /** An update of columns that no unique key holds: no other row can be in its way. null: it is more than that. */

@@ -109,7 +109,7 @@ export function unsignedContents(db: SqliteDatabase.Database): unknown {
 
 /** The reasons for which docs/use/sqlite.md lets a part of drawn statements abort. */
 export const PART_REFUSALS =
-  /not UTF-8|could not be put back|has a generated column|can keep nemcon's triggers|FOREIGN KEY/;
+  /not UTF-8|could not be put back|has a generated column|may have turned a text|can keep nemcon's triggers|FOREIGN KEY/;
 
 /** Whether some row has text whose bytes are not UTF-8, as a computed column makes it of a blob: SQLite keeps it, and the resource refuses it (docs/use/sqlite.md). */
 export function holdsOtherText(db: SqliteDatabase.Database): boolean {
