@@ -46,7 +46,9 @@ final class Postgres extends Driver
             if ($error->getCode() === '25001' && $sql->setsIsolation()) {
                 $this->part->refuse("An isolation level has to be the connection's default.");
             }
-            $isFatal = preg_match('/^(40...|25001|2D000)$/', $error->getCode()) || Errors::isOutage($error);
+            // Laravel 13 takes a write in a read-only transaction for a failover, but a standby refuses the join.
+            $isOutage = $error->getCode() !== '25006' && Errors::isOutage($error);
+            $isFatal = $isOutage || preg_match('/^(40...|25001|2D000)$/', $error->getCode());
             throw $isFatal ? $this->part->fail($error) : $error;
         } finally {
             $this->hasRead = $this->hasRead || $sql->reads();
