@@ -99,6 +99,21 @@ public class Shop {
     }
   }
 
+  @Entity(name = "shelf")
+  public static class Shelf {
+    @Id int id;
+
+    @ManyToOne(fetch = FetchType.LAZY)
+    Shelf above;
+
+    @OneToMany(mappedBy = "above")
+    List<Shelf> below;
+
+    public int countBelow() {
+      return below.size();
+    }
+  }
+
   @Entity(name = "rate")
   @Cacheable
   public static class Rate {
@@ -318,6 +333,14 @@ public class Shop {
       case "own-manager" ->
           new TransactionTemplate(new JdbcTransactionManager(source))
               .executeWithoutResult(status -> afterCommit(() -> LOG.add("own")));
+      case "lazy" -> {
+        commit(() -> jdbc.update("INSERT INTO shelf VALUES (1, NULL), (2, 1), (3, 1), (4, 2)"));
+        commit(
+            () -> {
+              var shelf = entities.find(Shelf.class, 2);
+              afterCommit(() -> LOG.add(shelf.countBelow() + " of " + shelf.above.countBelow()));
+            });
+      }
       case "lock" -> commit(this::sellUnderLock);
       case "resources" -> {
         commit(() -> collect("a"));

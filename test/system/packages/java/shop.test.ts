@@ -22,6 +22,7 @@ const SCHEMA = [
   "CREATE SCHEMA tenant",
   "CREATE TABLE tenant.sale (id text)",
   "CREATE TABLE rate (id int)",
+  "CREATE TABLE shelf (id int, above_id int)",
   "CREATE TABLE parcel (id bigint)",
   "CREATE TABLE ids (name text PRIMARY KEY, last bigint)",
 ];
@@ -114,7 +115,7 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
     await expect.poll(() => postgres.prepared()).toEqual([]);
     await postgres.sql(
       "shop",
-      "TRUNCATE sale, tenant.sale, rate",
+      "TRUNCATE sale, tenant.sale, rate, shelf",
       "SELECT lo_unlink(oid) FROM pg_largeobject_metadata",
     );
     await postgres.sql("stock", "TRUNCATE reserved");
@@ -186,6 +187,7 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
       ["an event of the last flush follows the decision", "flush", "flushed|flushed", "|"],
       ["a transaction without a statement follows the decision", "idle", "|idle", "|"],
       ["a transaction of a manager that is no bean follows the decision", "own-manager", "|own", "|"],
+      ["a synchronization loads lazy associations", "lazy", "|1 of 2", "|"],
       ["a synchronization releases its thread's lock", "lock", "a|unlocked at 0", "|unlocked at 1"],
       [
         "each transaction has resources of its own",

@@ -17,7 +17,7 @@ import org.springframework.transaction.TransactionExecutionListener;
  * Finds the application's beans that a joined request uses, and adapts them while they are created.
  */
 final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSingleton {
-  private static final boolean HAS_HIBERNATE = Reflection.isPresent("org.hibernate.SessionFactory");
+  static final boolean HAS_HIBERNATE = Reflection.isPresent("org.hibernate.SessionFactory");
 
   private final Settings settings;
   private final ListableBeanFactory beans;

@@ -5,6 +5,7 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Consumer;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionSynchronizationUtils;
@@ -36,6 +37,7 @@ final class HeldSynchronizations implements TransactionSynchronization {
 
   private final Set<TransactionSynchronization> held = new LinkedHashSet<>();
   private final Map<Object, Object> heldResources = new HashMap<>();
+  private Consumer<Runnable> withEntities = Runnable::run;
   private boolean isEnding;
   private boolean isRolledBack;
 
@@ -121,6 +123,9 @@ final class HeldSynchronizations implements TransactionSynchronization {
       return;
     }
     isRolledBack |= status != STATUS_COMMITTED;
+    if (ApplicationBeans.HAS_HIBERNATE && !isRolledBack) {
+      withEntities = LazyAssociations.ofThread();
+    }
     if (outerResources != null) {
       takeResources();
     }
@@ -135,6 +140,14 @@ final class HeldSynchronizations implements TransactionSynchronization {
           case ABORTED -> STATUS_ROLLED_BACK;
           case UNKNOWN -> STATUS_UNKNOWN;
         };
+    if (status == STATUS_COMMITTED) {
+      withEntities.accept(() -> trigger(status));
+    } else {
+      trigger(status);
+    }
+  }
+
+  private void trigger(int status) {
     heldResources.forEach(TransactionSynchronizationManager::bindResource);
     TransactionSynchronizationManager.initSynchronization();
     TransactionSynchronizationManager.setActualTransactionActive(true);
