@@ -178,6 +178,8 @@ class Steps
 
   def db = ActiveRecord::Base.connection
 
+  def dumped = db.pool.respond_to?(:lease_connection) ? db.pool : db
+
   def sql_state(error)
     [error, error.cause].grep(PG::Error).first&.result&.error_field(PG::PG_DIAG_SQLSTATE) if defined?(PG::Error)
   end
@@ -203,7 +205,7 @@ class Steps
     when "UNKNOWN" then Queue.new.tap { |done| STRANGER << -> { done << in_thread(rest) } }.pop
     when "OUTSIDE" then Nemcon.outside { run(rest) }
     when "OTHER" then sql(Other.connection, rest)
-    when "DUMP" then { schema: ActiveRecord::SchemaDumper.dump(db, StringIO.new).string }
+    when "DUMP" then { schema: ActiveRecord::SchemaDumper.dump(dumped, StringIO.new).string }
     when "CACHE" then sql(Cache.connection, rest)
     when "SEND" then sql(db, "INSERT INTO outbox (topic, body) VALUES ('events', '#{rest}')")
     when "EVAL" then { value: instance_eval(rest) }
