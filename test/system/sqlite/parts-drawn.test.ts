@@ -178,7 +178,7 @@ test(
 );
 
 test("a text of digits to which an integer refers commits as the request saw it, or aborts by name", async () => {
-  const schemaOf = (parent, child) =>
+  const schemaOf = (parent: string, child: string) =>
     `CREATE TABLE t0 (id ${parent} PRIMARY KEY, note) WITHOUT ROWID; INSERT INTO t0 VALUES ('3', 0), ('07', 0), ('a', 0);
      CREATE TABLE t1 (id ${child} REFERENCES t0); CREATE INDEX by_id ON t1 (id)`;
   const part = await serve([schemaOf("TEXT", "INTEGER"), schemaOf("", "INTEGER"), schemaOf("TEXT", "TEXT")]);

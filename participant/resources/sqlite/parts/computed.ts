@@ -159,7 +159,7 @@ function isIndexedAsComputed({ table, key }: ChangedRow, index: UniqueIndex, com
 
 function computedOtherwise(subject: string): Error {
   return refused(
-    `The application's SQLite computes ${subject} differently from nemcon's, so the part can't commit what its request saw. Give the application a newer SQLite, and do not replace its built-in functions or collations.`,
+    `The application's SQLite computes ${subject} differently from nemcon's, so the part can't commit what its request saw. Store the value in a plain column, or give the application a newer SQLite and run REINDEX with it. Do not replace built-in functions or collations.`,
   );
 }
 

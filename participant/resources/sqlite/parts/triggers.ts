@@ -39,7 +39,7 @@ function whyUnlisted(table: Table): string | null {
   if (unique.length === 0) return null;
   const loss = "so a part can't find the rows that REPLACE deletes";
   if (unique.some(({ inputs }) => inputs.some((at) => table.columns[at]?.generated)))
-    return `A unique key of ${table.name} has a generated column, ${loss}.`;
+    return `A unique key of ${table.name} has a generated column, ${loss}. Put the column's expression into a unique index instead.`;
   const failure = failureOfTriggers(
     table,
     partTables(keyNames(table).length).values(),

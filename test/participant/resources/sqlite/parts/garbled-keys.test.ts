@@ -3,11 +3,11 @@
 import { expect, test } from "vitest";
 import { application } from "./application.ts";
 
-const schemaOf = (parent, child) =>
+const schemaOf = (parent: string, child: string) =>
   `CREATE TABLE t (id ${parent}, n INTEGER DEFAULT 1, v, PRIMARY KEY (n, id)) WITHOUT ROWID;
   INSERT INTO t (id) VALUES ('07'), (20), (20.5); CREATE TABLE other (id TEXT, n TEXT, FOREIGN KEY (n, id) REFERENCES t);
   CREATE TABLE c (id ${child}, n INTEGER, FOREIGN KEY (n, id) REFERENCES t)`;
-const listing = (key) => `INSERT INTO nemcon_part_keys (number, old0, old1) VALUES (2, 1, ${key})`;
+const listing = (key: string) => `INSERT INTO nemcon_part_keys (number, old0, old1) VALUES (2, 1, ${key})`;
 
 test.each([
   ["TEXT", "7"],
