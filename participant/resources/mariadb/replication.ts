@@ -8,11 +8,7 @@ const SENDERS = "SELECT count(*) FROM information_schema.processlist WHERE comma
 const NAMES = "WHERE Variable_name LIKE 'rpl_semi_sync%' OR Variable_name = 'slaves_connected'";
 
 export async function replicationOf(run: RunStatements): Promise<Finding[]> {
-  const [[hasLog, version] = []] = (await run(statement("SELECT @@log_bin, VERSION()"))).rows;
-  if (hasLog === 0n) return [];
-  const ofCrashes = /mariadb/i.test(String(version))
-    ? " A crash of MariaDB can stop its replicas with XAER_NOTA: look at each replica after a crash, and rebuild one that has stopped."
-    : "";
+  if ((await run(statement("SELECT @@log_bin"))).rows[0]?.[0] === 0n) return [];
   const status = await valuesOf(run, "STATUS");
   const clients = Number(status.get("clients") ?? 0);
   // The process list needs the right PROCESS, and only MariaDB has the counter.
@@ -31,7 +27,11 @@ export async function replicationOf(run: RunStatements): Promise<Finding[]> {
 
 /** Also while no reader is connected: a tool may come later, and a dump is never seen. */
 export async function logReadersOf(run: RunStatements): Promise<Finding[]> {
-  if ((await run(statement("SELECT @@log_bin"))).rows[0]?.[0] === 0n) return [];
+  const [[hasLog, version] = []] = (await run(statement("SELECT @@log_bin, VERSION()"))).rows;
+  if (hasLog === 0n) return [];
+  const ofCrashes = /mariadb/i.test(String(version))
+    ? " A crash of MariaDB can stop its replicas with XAER_NOTA: look at each replica after a crash, and rebuild one that has stopped."
+    : "";
   const detail =
     "The binary log gets a branch's rows when it is prepared, even if it aborts later. Replicas handle that, but tools for change data capture, such as Debezium, deliver the aborted rows. A dump with --master-data needs a lock, or it can lose commits (docs/use/databases.md#the-binary-log).";
   return [{ name: "settings", verdict: "warning", detail: detail + ofCrashes }];
