@@ -240,6 +240,11 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
       await expectState("/orders/listeners?then=throw", 500, undone);
     });
 
+    test.for(["mybatis", "listeners"])("an exception after %s gets the application's error page", async (way) => {
+      const response = await fetch(`${at(places.shop.front)}/orders/${way}?then=throw`, { method: "POST" });
+      expect([response.status, (await response.text()).slice(0, 6)]).toEqual([500, "Sorry."]);
+    });
+
     test("a commit that PostgreSQL has turned into a rollback has no after-commit work", () =>
       expectState("/orders/caught-with-event?then=answer", 200, "|duplicate"));
 

@@ -96,7 +96,7 @@ final class Middleware implements Filter {
     var part = scope.part();
     var held = new HeldResponse(response);
     var sidecar = new Sidecar(application.settings().url());
-    run(scope, new JoinedRequest(request, part), held, chain);
+    var hasThrown = run(scope, new JoinedRequest(request, part), held, chain);
     part.sessions().settle(scope, held, sidecar, lateWork);
     var failure = part.failure();
     if (failure != null && !response.isCommitted()) {
@@ -116,10 +116,15 @@ final class Middleware implements Filter {
     } else if (response.isCommitted()) {
       // The container then breaks the connection.
       throw new IllegalStateException(failure.text());
+    } else if (hasThrown && failure.text().startsWith("OPERATION_FAILED")) {
+      // The application's error page answers, as it does without a ticket.
+      response.sendError(failure.status());
     }
   }
 
-  private void run(Scope scope, JoinedRequest request, HeldResponse response, FilterChain chain) {
+  /** Returns whether the request has ended with an exception. */
+  private boolean run(
+      Scope scope, JoinedRequest request, HeldResponse response, FilterChain chain) {
     var part = scope.part();
     try {
       // Any other data source may choose its connection by what a later filter finds out, such as
@@ -132,11 +137,13 @@ final class Middleware implements Filter {
         throw part.refuse("The response was sent past the filter's wrapper.");
       }
       part.finish(response.getStatus());
+      return false;
     } catch (SQLException | IOException | ServletException | RuntimeException | Error error) {
       part.fail(Failure.of(error));
       if (part.failure().status() == 500) {
         LOG.error("A request with a ticket is rolled back: " + part.failure().text(), error);
       }
+      return true;
     } finally {
       part.close();
     }
