@@ -153,7 +153,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
       prepared.role === "participant" ? this.all : this.neighbours;
     void awaitParity(participants, leaseMs, prepared.log, this.stopping.signal).then(() => {
       this.hasStarted = !this.isStopping;
-      if (this.hasStarted) this.onLook();
+      return this.hasStarted && this.onLook();
     });
     void tryTakeovers(() => this.all, leaseMs, prepared.log, this.stopping.signal);
     const { address, localAddress } = server;

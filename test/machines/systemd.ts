@@ -53,7 +53,9 @@ async function checkUnit(unit: string, key: string, participant: string): Promis
   run(`${has("ExecMainStatus", "78")} && ${has("ActiveState", "failed")}`);
   await until(`journalctl --unit ${unit} --priority err | grep 'CONFIG_INVALID.*${key}'`);
   run(`mv ${key} /var/lib/nemcon/certs/; systemd-analyze verify --man=no /etc/systemd/system/${unit}.service`);
-  console.log(run(`systemd-analyze security --threshold ${MOST_EXPOSURE} ${unit} > report; tail -n 1 report`));
+  process.stdout.write(
+    `${run(`systemd-analyze security --threshold ${MOST_EXPOSURE} ${unit} > report; tail -n 1 report`).trim()}\n`,
+  );
 }
 
 function enter(folder: string): void {
