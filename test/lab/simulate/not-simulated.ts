@@ -133,6 +133,7 @@ export const notSimulated = [
       "runtime/text/command-line.ts",
       "runtime/text/encoding.ts",
       "runtime/text/files.ts",
+      "runtime/text/journald.ts",
       "runtime/text/secrets.ts",
       "runtime/text/units.ts",
       "runtime/process/",
@@ -181,6 +182,7 @@ export const notSimulated = [
   {
     files: [
       "runtime/shared-journal/",
+      "runtime/node/parity.ts",
       "runtime/node/replica.ts",
       "runtime/node/replica-port.ts",
       "runtime/node/takeover-trials.ts",
