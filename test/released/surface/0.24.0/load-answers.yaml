@@ -1,4 +1,4 @@
-# Written from release 0.23.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.24.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon bench:
     --json:

@@ -1,4 +1,4 @@
-# Written from release 0.23.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.24.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     (takes):
@@ -78,6 +78,7 @@ members:
       --local?: string
       --subscribe?: string
       --subscribe-at-once?: string
+      --subscribe-parking?: "'automatic' | 'manual' = automatic"
       --proxy?: string
       --atomic?: string
       --atomic-except?: string

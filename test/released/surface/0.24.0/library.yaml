@@ -1,4 +1,4 @@
-# Written from release 0.23.0 by tools/snapshot-release.ts. Never edit it.
+# Written from release 0.24.0 by tools/snapshot-release.ts. Never edit it.
 members:
   nemcon:
     AbortReason:
@@ -3009,18 +3009,20 @@ definitions:
         (result):
           (item): generic
   RunningCoordinator:
+    close:
+      (takes): {}
+      (result):
+        (Promise): unknown
     coordinator: "@OfferedCoordinator"
     address: string
     localAddress: null | string
     ready:
       (Promise): unknown
-    close:
-      (takes): {}
-      (result):
-        (Promise): unknown
     node: string
     incarnation: number
   RunningParticipant:
+    node: string
+    incarnation: number
     participant: "@OfferedParticipant"
     address: string
     localAddress: null | string
@@ -3030,8 +3032,6 @@ definitions:
       (takes): {}
       (result):
         (Promise): unknown
-    node: string
-    incarnation: number
   Sample:
     labels?:
       (any key): string
@@ -3054,6 +3054,11 @@ definitions:
       (result): unknown
     restoreCommand?: string
   ServeParticipantOptions:
+    onNotReady?:
+      (takes):
+        parameter 1: "@Misconfiguration"
+        parameter 2: string
+      (result): unknown
     operations?:
       (any key):
         arguments?: "@ArgumentTypes"
@@ -3073,11 +3078,6 @@ definitions:
       (takes):
         parameter 1: "@NemconError"
       (result): never
-    onNotReady?:
-      (takes):
-        parameter 1: "@Misconfiguration"
-        parameter 2: string
-      (result): unknown
     restoreCommand?: string
     isBesideApplication?: boolean = false
     localListen?: string
