@@ -3,6 +3,7 @@
 import { basename } from "node:path";
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../protocols/index.ts";
+import type { Entry } from "../runtime/engine/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import {
   isEmpty,
@@ -10,6 +11,7 @@ import {
   readOnly,
   restoreUnderNewName,
   type JournalCopy,
+  type PreparedBranch,
   type Renewal,
   type Renewed,
 } from "../runtime/journal/index.ts";
@@ -50,6 +52,14 @@ function waitingIn(database: Database.Database, choice: WaitingChoice): Pick<Res
   return { ...(waiting.length > 0 && { waiting }), ...(hasOutbox(database) && { outbox: choice }) };
 }
 
+/** The entry by which the new journal tells a later restore of another node that this branch has committed. */
+function commitOf({ transaction, vote }: PreparedBranch, atMs: number): Entry[] {
+  if (vote === undefined) return [];
+  const { protocol, participants } = vote;
+  const outcome = { outcome: "committed", reason: null, detail: "", result: null, until: "closed" } as const;
+  return [{ kind: "closed", transaction, protocol, outcome: { ...outcome, participants }, atMs }];
+}
+
 /**
  * Changes the database in one transaction, so that a crash neither applies a branch twice nor loses one.
  *
@@ -80,7 +90,8 @@ export function restoreParticipant(
   const isExternal = hasExternalDatabase(copy);
   const isOwn = meta?.cluster === renewal.cluster && (meta.succession?.service ?? meta.node) === renewal.node;
   const earlier = isExternal && isOwn ? readInheritance(file) : NO_INHERITANCE;
-  const renewed = restoreUnderNewName(copy, renewedWith, (database, renewJournal) => {
+  const final = [...copy.final];
+  const renewed = restoreUnderNewName({ ...copy, final }, renewedWith, (database, renewJournal) => {
     const renew = (): void => {
       found = waitingIn(database, waitingChoice);
       settleWaiting(database, waitingChoice);
@@ -118,6 +129,11 @@ export function restoreParticipant(
             throw new NemconError("JOURNAL_LOCKED", `${copy.file}: another program changes its schema. Stop it first.`);
           skipWhatWasUsed(database, restoredMs);
           resource.apply(branches.map(({ transaction }) => ({ ...call, transaction, request: { act: "commit" } })));
+          // An operator's decision is no outcome, and could contradict a node that comes back.
+          const decided = branches.filter(
+            ({ transaction }) => !damaged.has(transaction) && !undecided.has(transaction),
+          );
+          final.push(...decided.flatMap((branch) => commitOf(branch, restoredMs)));
           renew();
         })
         .immediate();

@@ -122,7 +122,7 @@ export async function planRestore(asked: RestoreRequest, signal: AbortSignal): P
   return { copy, role, cluster, compared, decision: asked.decision, report };
 }
 
-/** The prepared branches that earlier restores of this copy have committed. Its journal has no outcome for them. */
+/** The prepared branches that earlier restores of this copy have committed. Its journal may have no outcome for them. */
 function appliedByRestores({ file, meta }: JournalCopy, service: string): ReadonlySet<string> {
   if (meta?.role !== "participant" || meta.succession === null) return new Set();
   const reports = restoresOf(file).filter((report) => report.service === service);

@@ -21,6 +21,7 @@ export {
   restoreUnderNewName,
   withoutArchived,
   type JournalCopy,
+  type PreparedBranch,
   type Predecessors,
   type Renewal,
   type Renewed,

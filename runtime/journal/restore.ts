@@ -38,6 +38,8 @@ export interface PreparedBranch {
   readonly redo: Uint8Array;
   /** false: an earlier incarnation may have voted read-only, so a commit elsewhere need not be one for this branch. */
   readonly isBound: boolean;
+  /** What the record of its vote says of the transaction. */
+  readonly vote?: { readonly protocol: RecordEntry["protocol"]; readonly participants: readonly NodeId[] };
 }
 
 /** A branch that an operator ended manually. If the decision was different, only this copy knows what was done. */
@@ -129,7 +131,7 @@ class CopyReader {
       const records = entries.map(({ record }) => record);
       const redo = redoOf(records);
       const isBound = records.every(({ kind }) => kind !== "prepared-after-restart");
-      if (redo !== null) prepared.push({ transaction, redo, isBound });
+      if (redo !== null) prepared.push({ transaction, redo, isBound, ...voteIn(entries) });
       const isDecided = entries.some(({ record }) => isDecision(record, meta?.role));
       if ((isDecided && meta?.role === "coordinator") || isApplied(records)) applied.add(transaction);
       const act = records.find((record) => record.kind === "heuristic");
@@ -223,6 +225,14 @@ class CopyReader {
   private note(id: TransactionId): void {
     if (id > this.lastId && parseTransactionId(id)?.coordinator === this.meta?.node) this.lastId = id;
   }
+}
+
+function voteIn(entries: readonly RecordEntry[]): Pick<PreparedBranch, "vote"> {
+  for (const { protocol, record } of entries) {
+    if (record.kind === "prepare") return { vote: { protocol, participants: record.participants } };
+    if (record.kind === "paxos-prepare") return { vote: { protocol, participants: record.membership.participants } };
+  }
+  return {};
 }
 
 function addressesOf({ isOver, acceptors }: GroupEntry): readonly string[] {

@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { connect, type Client, type Operation } from "../../../client/index.ts";
 import { embed } from "../../../embedded/index.ts";
 import type { RestoredReport } from "../../../recovery/index.ts";
-import { describeJournal } from "../../../runtime/journal/index.ts";
+import { describeJournal, readCopy } from "../../../runtime/journal/index.ts";
 import { silentLog } from "../../../runtime/logs/index.ts";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { freshDirectory, nemcon } from "../../cli/nemcon.ts";
@@ -115,6 +115,33 @@ function digestsIn(folder: string): string[] {
 }
 
 describe("under serve", () => {
+  test("a second restore lists a transaction that the first one has committed in another file", async () => {
+    const { serve, data, fileOf, during, commit, backUp, putBack, read } = await machine();
+    let torn = "";
+    await during(serve, async (client) => {
+      await commit(client);
+      await backUp("orders");
+      const writer = new Database(fileOf("orders")).exec("BEGIN IMMEDIATE");
+      const operations = [{ sql: "INSERT INTO item DEFAULT VALUES" }];
+      const branches = NAMES.map((participant) => ({ participant, operations }));
+      const outcome = client.submit({ branches, answerWhen: "applied" });
+      await eventually("stock has voted", () => readCopy(fileOf("stock")).prepared.length > 0);
+      await backUp("stock");
+      writer.close();
+      expect(await outcome).toMatchObject({ kind: "committed" });
+      torn = (await outcome).transaction ?? "";
+    });
+    putBack("stock");
+    await expectToRun([...serve, "--restore", ...AGREED]);
+    await during(serve);
+
+    putBack("orders");
+    rmSync(data, { recursive: true });
+    const { restores } = JSON.parse(await expectToRun([...serve, "--restore", "--json", ...AGREED]));
+    expect(read("stock")).not.toEqual(read("orders"));
+    expect(idsOf(restores.find(({ service }: RestoredReport) => service === "orders"))).toContain(torn);
+  });
+
   test("the manual's backup finds the coordinator, and a dry run lists what is lost without changing a file", async () => {
     const { folder, serve, data, during, start, commit, backUp, putBack } = await machine();
     let lost = "";
