@@ -69,12 +69,12 @@ final class Nemcon
      */
     public static function outside(callable $work): mixed
     {
-        [$part, $context] = [Current::$part, self::$context];
-        [Current::$part, self::$context] = [null, 'none'];
+        [$part, $enclosing, $context] = [Current::$part, Current::$enclosing, self::$context];
+        [Current::$part, Current::$enclosing, self::$context] = [null, $part?->isOpen() ? $part : $enclosing, 'none'];
         try {
             return $work();
         } finally {
-            [Current::$part, self::$context] = [$part, $context];
+            [Current::$part, Current::$enclosing, self::$context] = [$part, $enclosing, $context];
         }
     }
 }

@@ -11,4 +11,7 @@ final class Current
 {
     /** Null without a ticket, and within `Nemcon::outside`. */
     public static ?Part $part = null;
+
+    /** Within `Nemcon::outside`: the part that has the default connection, until its response. */
+    public static ?Part $enclosing = null;
 }

@@ -23,14 +23,29 @@ final class HeldMail
         // Laravel 8 does not name the mailer.
         $mailer = $mailers[$event->data['mailer'] ?? (count($mailers) === 1 ? key($mailers) : '')] ?? null;
         $mailer ?? Current::$part->refuse("A mail's mailer is not known. Send it in DB::afterCommit.");
-        Nemcon::afterCommit(function () use ($mailer, $event) {
+        $message = self::copyOf($event->message);
+        Nemcon::afterCommit(function () use ($mailer, $event, $message) {
             if (method_exists($mailer, 'getSwiftMailer')) {
-                $mailer->getSwiftMailer()->send($event->message);
-                event(new MessageSent($event->message, $event->data));
-            } elseif ($sent = $mailer->getSymfonyTransport()->send($event->message)) {
+                $mailer->getSwiftMailer()->send($message);
+                event(new MessageSent($message, $event->data));
+            } elseif ($sent = $mailer->getSymfonyTransport()->send($message)) {
                 event(new MessageSent(new SentMessage($sent), $event->data));
             }
         });
         return false;
+    }
+
+    /** The copy has the contents of its attachments, since the request may delete their files. */
+    private static function copyOf(object $message): object
+    {
+        if (!$message instanceof \Swift_Message) {
+            return unserialize(serialize($message));
+        }
+        foreach ($message->getChildren() as $child) {
+            if ($child instanceof \Swift_Mime_Attachment) {
+                $child->setBody($child->getBody());
+            }
+        }
+        return clone $message;
     }
 }

@@ -68,10 +68,16 @@ final class HeldQueue extends NullQueue
         if (!Current::$part) {
             return $push($job);
         }
-        $job = is_object($job) ? clone $job : $job;
-        if (!$job instanceof ShouldBeUnique) {
+        if (!is_object($job)) {
             return Nemcon::afterCommit(fn () => $push($job));
         }
-        return UniqueJobs::pushAfterCommit($job, $push);
+        $job = clone $job;
+        // This also throws for a job that can't be serialized, as it does without a ticket.
+        $text = $job instanceof Closure ? null : serialize(clone $job);
+        $pushAsItWas = fn () => $push($text === null || $text === serialize(clone $job) ? $job : unserialize($text));
+        if (!$job instanceof ShouldBeUnique) {
+            return Nemcon::afterCommit($pushAsItWas);
+        }
+        return UniqueJobs::pushAfterCommit($job, $pushAsItWas);
     }
 }

@@ -83,6 +83,11 @@ final class Part
         $this->effects->addWork($afterCommit, $work(...));
     }
 
+    public function isOpen(): bool
+    {
+        return $this->state === 'open';
+    }
+
     /**
      * Calls the listener after the decision, and before the proxy answers the client or runs the request again.
      *

@@ -14,6 +14,11 @@ final class TransactionsManager extends DatabaseTransactionsManager
 {
     public function addCallback($callback)
     {
+        // Within Nemcon::outside, a transaction on the request's connection still follows the decision.
+        $part = Current::$enclosing;
+        if ($part && app('db')->connection()->transactionLevel() > 0) {
+            return parent::addCallback(fn () => $part->defer(true, $callback));
+        }
         return parent::addCallback(fn () => Nemcon::afterCommit($callback));
     }
 

@@ -4,13 +4,15 @@ module Nemcon
   # A model's after_commit or after_rollback follows the decision.
   module Record
     def committed!(should_run_callbacks: true)
-      return super unless should_run_callbacks && Request.part
+      # Within Nemcon.outside, a row on the request's connection still follows the decision.
+      part = Request.part || self.class.connection_pool.active_connection?&.nemcon_part
+      return super unless should_run_callbacks && part
       return super if _commit_callbacks.empty? && _rollback_callbacks.empty?
 
       # The copy remembers what this transaction did, also if the request saves the record again.
       copy = clone
       copy.nemcon_detach unless frozen?
-      Request.part.defer { |has_committed| has_committed ? copy.committed! : copy.rolledback! }
+      part.defer { |has_committed| has_committed ? copy.committed! : copy.rolledback! }
       super(should_run_callbacks: false)
     end
 
@@ -45,19 +47,49 @@ module Nemcon
     end
   end
 
-  # Makes the calls of a method wait for the commit.
+  # Makes the calls of a method wait for the commit. They then run on copies, since the request may change its objects.
   class AfterCommit < Module
+    def self.copy_of(value)
+      case value
+      when Array then value.map { copy_of(_1) }
+      when Hash then copy_of_hash(value)
+      when String then value.dup
+      else value.respond_to?(:nemcon_copy) ? value.nemcon_copy : value
+      end
+    end
+
+    # Active Job tells keyword arguments from a last hash by this flag.
+    def self.copy_of_hash(hash)
+      copy = hash.dup.transform_values! { copy_of(_1) }
+      Hash.ruby2_keywords_hash?(hash) ? Hash.ruby2_keywords_hash(copy) : copy
+    end
+
     def initialize(*names)
       super()
+      hooks = self
       names.each do |name|
         define_method(name) do |*arguments, **options|
           return super(*arguments, **options) unless Request.part
 
-          Nemcon.after_commit { super(*arguments, **options) }
+          receiver, *copies = AfterCommit.copy_of([self, *arguments])
+          Nemcon.after_commit { hooks.instance_method(name).bind_call(receiver, *copies, **options) }
           tap { try(:successfully_enqueued=, true) }
         end
       end
     end
+  end
+
+  # A job as it is enqueued. An argument that can't be serialized raises now, as it does without a ticket.
+  module JobCopy
+    def nemcon_copy
+      ActiveJob::Arguments.serialize(arguments)
+      clone.tap { _1.arguments = AfterCommit.copy_of(arguments) }
+    end
+  end
+
+  # A mail as it is delivered.
+  module MailCopy
+    def nemcon_copy = clone
   end
 
   # From Rails 7.2 on, a block that waits for all local transactions also waits for the commit.
@@ -72,5 +104,6 @@ module Nemcon
       super
     end
   end
-  private_constant :Record, :ForeignRecord, :TransactionBlocks, :AfterCommit, :AllTransactions, :Restarts
+  private_constant :Record, :ForeignRecord, :TransactionBlocks, :AfterCommit, :JobCopy, :MailCopy,
+                   :AllTransactions, :Restarts
 end

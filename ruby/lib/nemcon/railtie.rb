@@ -56,9 +56,9 @@ module Nemcon
     end
     ActiveSupport.on_load(:active_record_sqlite3adapter) { prepend SqliteWaits if ActiveRecord::VERSION::MAJOR < 8 }
     ActiveSupport.on_load(:action_controller) { prepend Controller }
-    ActiveSupport.on_load(:action_mailer) { Mail::Message.prepend(AfterCommit.new(:deliver, :deliver!)) }
+    ActiveSupport.on_load(:action_mailer) { Mail::Message.prepend(MailCopy, AfterCommit.new(:deliver, :deliver!)) }
     ActiveSupport.on_load(:active_job) do
-      prepend AfterCommit.new(:enqueue)
+      prepend JobCopy, AfterCommit.new(:enqueue)
       ActiveJob.singleton_class.prepend(AfterCommit.new(:perform_all_later)) if defined?(ActiveJob.perform_all_later)
       around_perform { |_job, perform| Request.active&.part ? perform.call : Nemcon.outside(&perform) }
     end

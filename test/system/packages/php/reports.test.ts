@@ -7,7 +7,7 @@ import { isMissing } from "../../../support/database-servers.ts";
 import { isPgbouncerMissing, pgbouncer } from "../../../support/pgbouncer.ts";
 
 const HELPERS = String.raw`<?php
-foreach (['Bus', 'Cache', 'DB', 'Queue'] as $name) {
+foreach (['Bus', 'Cache', 'DB', 'Mail', 'Queue'] as $name) {
     class_alias("Illuminate\\Support\\Facades\\$name", $name);
 }
 
@@ -29,6 +29,18 @@ class Observer
     {
         DB::transaction(fn () => DB::table('seen')->insert(['n' => $item->free]));
         logger('effect observed');
+    }
+}
+
+class BasketJob extends Shop\StepJob
+{
+    public function __construct(public $items)
+    {
+    }
+
+    public function handle(): void
+    {
+        logger('effect items' . $this->items->implode(''));
     }
 }
 
@@ -72,6 +84,28 @@ const SAVE: Report = {
 
 const REPORTS: readonly Report[] = [
   SAVE,
+  {
+    name: "a job whose collection changes after it is dispatched",
+    code: "$items = collect([1, 2]); dispatch(new BasketJob($items)); $items->pop();",
+    effects: ["effect items12"],
+  },
+  {
+    name: "a job that can't be serialized",
+    code: "try { dispatch(new BasketJob(fn () => 1)); } catch (Exception) { return 1; }",
+    value: 1,
+  },
+  {
+    name: "a mail whose attachment is deleted after it is sent",
+    code: `file_put_contents($file = tempnam('.', 'mail'), 'a');
+      Mail::raw('.', fn ($mail) => $mail->from('a@example.com')->to('b@example.com')->subject('effect mail')->attach($file));
+      unlink($file);`,
+    effects: ["effect mail"],
+  },
+  {
+    name: "the callback of a transaction within Nemcon::outside",
+    code: "Nemcon\\Laravel\\Nemcon::outside(fn () => DB::transaction(fn () => stock()->update(['free' => 1]) && DB::afterCommit(note('effect a'))));",
+    effects: ["effect a"],
+  },
   {
     name: "callbacks of nested transactions, of which the last rolls back",
     code: `DB::transaction(function () {

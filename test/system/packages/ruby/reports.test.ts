@@ -24,6 +24,13 @@ ActiveSupport.on_load(:active_record) do
   end
 end
 
+ActiveSupport.on_load(:active_job) do
+  class BasketJob < ActiveJob::Base
+    self.queue_adapter = :inline
+    def perform(items, names:) = note("effect #{items.join}#{names[:first]}")
+  end
+end
+
 # What gems such as after_commit_everywhere add to a transaction in place of a record.
 class Hook
   def before_committed!(*) = nil
@@ -44,6 +51,27 @@ const SAVE: Report = {
 
 const REPORTS: readonly Report[] = [
   SAVE,
+  {
+    name: "a job whose arguments change after it is enqueued",
+    code: 'ActiveJob::Base; items, name = [1, 2], +"ann"; BasketJob.perform_later(items, names: { first: name }); items.clear; name.clear; nil',
+    effects: ["effect 12ann"],
+  },
+  {
+    name: "a job whose argument can't be serialized",
+    code: "begin; StepJob.perform_later(Object.new); rescue ActiveJob::SerializationError; 1; end",
+    value: 1,
+  },
+  {
+    name: "a mail that is changed and delivered again",
+    code: 'mail = Notices.notice("effect one").message; mail.deliver; mail.subject = "effect two"; mail.deliver; nil',
+    effects: ["effect one", "effect two"],
+  },
+  {
+    name: "the callbacks of a row that is saved within Nemcon.outside",
+    code: "Nemcon.outside { Item.create!(id: 3) }.id",
+    value: 3,
+    ...saved(3),
+  },
   {
     name: "callbacks within a transaction that is not joinable",
     code: "Item.transaction(joinable: false) { Item.transaction { Item.create!(id: 3) } }.id",
