@@ -106,7 +106,11 @@ func (c *connection) onRealConnection(ctx context.Context, use func(*sql.Conn) e
 	if c.borrowed != nil {
 		return use(c.borrowed)
 	}
-	c.borrowed, err = c.db.borrow(ctx, use)
+	c.borrowed, err = c.db.borrow(ctx, func(borrowed *sql.Conn) error {
+		// Close has to find the connection after a panic of a Valuer too.
+		c.borrowed = borrowed
+		return use(borrowed)
+	})
 	return err
 }
 

@@ -23,6 +23,8 @@ type effect struct {
 	work        func(context.Context)
 	needsCommit bool // Otherwise it needs an abort.
 	isUndone    bool // Whether the local transaction around it has rolled back.
+	// followsCancel says that the open local transaction had been cancelled, and so is not around this work.
+	followsCancel bool
 }
 
 // A decision is asked for only if something waits for it.
@@ -37,6 +39,7 @@ func (p *part) addEffect(added effect) {
 	var isLate bool
 	p.update(func() {
 		if isLate = p.state != working; !isLate {
+			added.followsCancel = p.local != nil && p.local.ctx.Err() != nil && added.ctx.Err() == nil
 			p.effects = append(p.effects, added)
 		}
 	})

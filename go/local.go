@@ -16,6 +16,7 @@ var errCommitRolledBack = errors.New("nemcon: the commit has rolled back, since 
 type localTransaction struct {
 	part  *part
 	start savepoint
+	ctx   context.Context // When it ends, database/sql rolls back, in another goroutine and a little later.
 	// marks has the start, and then the application's own savepoints.
 	marks   []mark
 	written []string
@@ -39,7 +40,7 @@ func (p *part) begin(ctx context.Context, options sql.TxOptions) (*localTransact
 	if failure := p.session.admitIsolation(options.Isolation); failure != nil {
 		return nil, p.fail(failure)
 	}
-	local := &localTransaction{part: p, start: savepoint{name: "nemcon_transaction"}}
+	local := &localTransaction{part: p, ctx: ctx, start: savepoint{name: "nemcon_transaction"}}
 	if err := p.check(p.session.set(p.ctx, &local.start, options.ReadOnly)); err != nil {
 		return nil, err
 	}
@@ -147,7 +148,7 @@ func (l *localTransaction) undoSince(since mark) error {
 		l.isAborted = false
 		p.hasRolledBackAroundCall = p.hasRolledBackAroundCall || p.calls > since.calls
 		for index := since.effects; index < len(p.effects); index++ {
-			p.effects[index].isUndone = true
+			p.effects[index].isUndone = !p.effects[index].followsCancel
 		}
 	})
 	if len(l.dependents) > since.dependents {

@@ -1,6 +1,7 @@
 package nemcon
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -196,6 +197,10 @@ func (s *postgresSession) sendGuarded(ctx context.Context, given statement, fact
 	result, err := s.send(ctx, given, facts)
 	if err == nil {
 		return result, s.exec(ctx, endGuardSQL)
+	}
+	if sqlState(err) == "" && !isFatal(err) && ctx.Err() == nil {
+		// The driver has refused the statement, so the transaction goes on.
+		return nil, cmp.Or(s.exec(ctx, endGuardSQL), err)
 	}
 	// The server reports a timeout that ends between two waits as a cancellation.
 	if state := sqlState(err); state != "55P03" && state != "57014" {

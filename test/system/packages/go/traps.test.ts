@@ -32,6 +32,7 @@ const SAME = [
   ["a session's setting on a sql.Conn", "session", "200 <nil>", "a"],
   ["one cursor's name in two transactions", "cursors", "200 ok", "a,b"],
   ["a read in a second database", "second-read", "200 1", "a"],
+  ["an update whose value fails", "failing-value", "200 true false", ""],
   ["a handler without a statement", "nothing", "200 ok", ""],
 ] as const;
 
@@ -152,6 +153,16 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
     test("work after the decision survives a panic of earlier work", async () => {
       await order("effects", "commit");
       await expect.poll(() => server().sql(name, "DELETE FROM sale RETURNING id")).toEqual([["committed"]]);
+    });
+
+    test("work that follows a cancelled local transaction is not undone with it", async () => {
+      await order("effect-after-cancel", "commit");
+      await expect.poll(() => server().sql(name, "DELETE FROM sale RETURNING id")).toEqual([["committed"]]);
+    });
+
+    test("a value that panics without a ticket costs the pool no connection", async () => {
+      const service = await ownService({ poolSize: 2 });
+      expect([await post("caught-panics", "", service), await takeSales()]).toEqual(["200 <nil>", "a"]);
     });
 
     test("a stronger level needs a pool at that level, where LOCK TABLE is refused", async () => {

@@ -24,6 +24,10 @@ type panickingValue struct{}
 
 func (panickingValue) Value() (driver.Value, error) { panic("the value has a bug") }
 
+type failingValue struct{}
+
+func (failingValue) Value() (driver.Value, error) { return nil, errors.New("no value") }
+
 const sell = "INSERT INTO sale VALUES ($1)"
 
 // lateErrors gets the errors of statements that follow their response.
@@ -265,6 +269,27 @@ var traps = map[string]func(context.Context) any{
 		nemcon.AfterCommit(ctx, func(ctx context.Context) { exec(ctx, db, sell, "committed") })
 		nemcon.OnAbort(ctx, func(ctx context.Context) { exec(ctx, db, sell, "aborted") })
 		return "ok"
+	},
+	"effect-after-cancel": func(ctx context.Context) any {
+		own, cancel := context.WithCancel(ctx)
+		must(db.BeginTx(own, nil))
+		cancel()
+		nemcon.AfterCommit(ctx, func(ctx context.Context) { exec(ctx, db, sell, "committed") })
+		return exec(ctx, db, "UPDATE counter SET n = n")
+	},
+	"failing-value": withTx(func(ctx context.Context, tx *sql.Tx) any {
+		value(ctx, tx, "SELECT count(*) FROM counter")
+		failed := exec(ctx, tx, "UPDATE counter SET n = $1", failingValue{})
+		return fmt.Sprint(failed != nil, " ", value(ctx, tx, "SELECT current_setting('lock_timeout') = '1ms'"))
+	}),
+	"caught-panics": func(ctx context.Context) any {
+		for range 3 {
+			func() {
+				defer func() { recover() }()
+				exec(ctx, db, sell, panickingValue{})
+			}()
+		}
+		return exec(ctx, db, sell, "a")
 	},
 	"late": func(ctx context.Context) any {
 		context.AfterFunc(ctx, func() { lateErrors <- exec(context.WithoutCancel(ctx), db, sell, "late") })
