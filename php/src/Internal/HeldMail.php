@@ -6,6 +6,7 @@ use Illuminate\Mail\Events\MessageSending;
 use Illuminate\Mail\Events\MessageSent;
 use Illuminate\Mail\SentMessage;
 use Nemcon\Laravel\Nemcon;
+use Symfony\Component\Mime\Part\TextPart;
 
 /**
  * Sends a request's mail after the commit.
@@ -39,6 +40,11 @@ final class HeldMail
     private static function copyOf(object $message): object
     {
         if (!$message instanceof \Swift_Message) {
+            // Symfony has no public way to read an attachment's file in.
+            $readIn = static fn ($part) => [$part->body, $part->seekable] = [$part->getBody(), null];
+            foreach ($message->getAttachments() as $part) {
+                $readIn->bindTo(null, TextPart::class)($part);
+            }
             return unserialize(serialize($message));
         }
         foreach ($message->getChildren() as $child) {
