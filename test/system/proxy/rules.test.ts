@@ -761,20 +761,6 @@ test("an application that is down gives 503, and its sidecar is not ready meanwh
   expect(await result(post())).toEqual([201, EVERYWHERE]);
 });
 
-test("a stop takes no new connection, and lets a request in flight call and commit", async () => {
-  const [arrived, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  shop.handler = (visit) => (arrived.resolve(), released.promise.then(() => saveAndCall("stock")(visit)));
-  const response = post();
-  await arrived.promise;
-  const stopped = sidecar.kill("SIGTERM");
-  await expect.poll(() => raw("GET / HTTP/1.0\r\n\r\n").catch(({ code }) => code)).toBe("ECONNREFUSED");
-  expect(await sidecar.isReady()).toBe(false);
-  released.resolve();
-  expect(await result(response)).toEqual([201, EVERYWHERE]);
-  await stopped;
-  expect((await sidecar.running?.finished)?.code).toBe(0);
-});
-
 test("the log names each service's library once, and the client does not see it", async () => {
   const joinedWith = (library: string) => ({ status: 200, headers: { "Nemcon-Library": library } });
   shop.handler = async ({ call }) => (await call("bank"), joinedWith("nemcon-rails/1.2.3"));
@@ -787,4 +773,18 @@ test("the log names each service's library once, and the client does not see it"
   await expect
     .poll(() => sidecar.said.match(/\w+ joins with [^"]+/g))
     .toEqual(["bank joins with nemcon/laravel/4.5.6", "shop joins with nemcon-rails/1.2.3"]);
+});
+
+test("a stop takes no new connection, and lets a request in flight call and commit", async () => {
+  const [arrived, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  shop.handler = (visit) => (arrived.resolve(), released.promise.then(() => saveAndCall("stock")(visit)));
+  const response = post();
+  await arrived.promise;
+  const stopped = sidecar.kill("SIGTERM");
+  await expect.poll(() => raw("GET / HTTP/1.0\r\n\r\n").catch(({ code }) => code)).toBe("ECONNREFUSED");
+  expect(await sidecar.isReady()).toBe(false);
+  released.resolve();
+  expect(await result(response)).toEqual([201, EVERYWHERE]);
+  await stopped;
+  expect((await sidecar.running?.finished)?.code).toBe(0);
 });
