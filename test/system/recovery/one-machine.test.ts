@@ -125,7 +125,7 @@ describe("under serve", () => {
       const operations = [{ sql: "INSERT INTO item DEFAULT VALUES" }];
       const branches = NAMES.map((participant) => ({ participant, operations }));
       const outcome = client.submit({ branches, answerWhen: "applied" });
-      await eventually("stock has voted", () => readCopy(fileOf("stock")).prepared.length > 0);
+      await eventually("stock has voted", async () => readCopy(fileOf("stock")).prepared.length > 0);
       await backUp("stock");
       writer.close();
       expect(await outcome).toMatchObject({ kind: "committed" });
