@@ -10,7 +10,7 @@ const read = (file: string): string => readFileSync(new URL(file, root), "utf8")
 const pages = globSync("docs/**/*.md", { cwd: root }).map((page) => page.replaceAll("\\", "/"));
 
 test("a test reads the page or the section of each example", () => {
-  const tests = globSync("test/**/*.test.ts", { cwd: root }).map(read).join("\n");
+  const tests = globSync(["test/**/*.test.ts", "test/machines/*.ts"], { cwd: root }).map(read).join("\n");
   const withExamples = pages.filter((page) => examplesOf(page).length > 0);
   expect(withExamples.length).toBeGreaterThan(10);
   for (const page of withExamples) {

@@ -14,6 +14,8 @@ test.for([
   ["java/pom.xml", /<version>(.*)<\/version>/],
   ["java/src/main/java/invalid/nemcon/Middleware.java", /nemcon-spring-boot-starter\/(.*)"/],
   ["java/README.md", /<version>(.*)<\/version>/],
+  ["deploy/chart/Chart.yaml", /^version: (.*)/m],
+  ["deploy/chart/Chart.yaml", /^appVersion: (.*)/m],
   ["go/nemcon.go", /Version = "(.*)"/],
   ["go/README.md", /nemcon@v(.*)/],
   ["docs/start/go.md", /nemcon@v(\S*)/],

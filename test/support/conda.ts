@@ -8,7 +8,9 @@ import { join } from "node:path";
 export const serversFolder = process.env["SERVERS"] ?? `/tmp/nemcon-servers-${userInfo().uid}`;
 
 /** The folder with a package's programs; null: it is not installed. */
-export function condaPrograms(name: "kustomize" | "litestream" | "mysql-server" | "postgresql"): string | null {
+export function condaPrograms(
+  name: "kubernetes-helm" | "kustomize" | "litestream" | "mysql-server" | "postgresql",
+): string | null {
   const folder = join(serversFolder, name, "bin");
   return existsSync(folder) ? folder : null;
 }

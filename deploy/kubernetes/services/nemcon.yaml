@@ -4,6 +4,8 @@ kind: Deployment
 metadata: { name: nemcon }
 spec:
   replicas: 2
+  # A pod with a wrong Secret never gets ready, and so replaces no running pod.
+  strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
   selector: { matchLabels: { app.kubernetes.io/name: nemcon } }
   template:
     metadata: { labels: { app.kubernetes.io/name: nemcon } }

@@ -1,0 +1,68 @@
+{{/* The labels of the servers' pods. The pods of Jobs and tests must not match them. */}}
+{{- define "nemcon.selector" -}}
+{{ dict "app.kubernetes.io/name" "nemcon" "app.kubernetes.io/instance" .Release.Name | toJson }}
+{{- end }}
+
+{{- define "nemcon.labels" -}}
+{{ dict "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/managed-by" .Release.Service | toJson }}
+{{- end }}
+
+{{- define "nemcon.host" -}}
+{{ .Release.Name }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* These two are lists with commas. */}}
+{{- define "nemcon.hosts" -}}
+{{- $host := include "nemcon.host" . -}}
+{{ concat (list $host (printf "%s.cluster.local" $host) .Release.Name) .Values.certificates.hosts | uniq | join "," }}
+{{- end }}
+
+{{- define "nemcon.callers" -}}
+{{ prepend .Values.certificates.callers "admin" | uniq | join "," }}
+{{- end }}
+
+{{- define "nemcon.serverSecret" -}}
+{{- if eq .Values.certificates.source "secret" -}}
+{{ required "The source secret needs certificates.serverSecret." .Values.certificates.serverSecret }}
+{{- else -}}
+{{ .Release.Name }}-serve-tls
+{{- end -}}
+{{- end }}
+
+{{- define "nemcon.adminSecret" -}}
+{{- if eq .Values.certificates.source "secret" -}}
+{{ required "The source secret needs certificates.adminSecret." .Values.certificates.adminSecret }}
+{{- else -}}
+{{ .Release.Name }}-admin-tls
+{{- end -}}
+{{- end }}
+
+{{/* A pod waits for the named keys, and so for the Job that fills the Secret. */}}
+{{- define "nemcon.tlsVolume" -}}
+name: tls
+secret:
+  secretName: {{ . | quote }}
+  items: [{ key: tls.crt, path: tls.crt }, { key: tls.key, path: tls.key }, { key: ca.crt, path: ca.crt }]
+{{- end }}
+
+{{- define "nemcon.tlsVariables" -}}
+- { name: NEMCON_TLS_CERTIFICATE, value: /tls/tls.crt }
+- { name: NEMCON_TLS_KEY, value: /tls/tls.key }
+- { name: NEMCON_TLS_AUTHORITY, value: /tls/ca.crt }
+{{- end }}
+
+{{/* What every pod has. The user is the image's user "node". */}}
+{{- define "nemcon.pod" -}}
+securityContext:
+  { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
+{{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- if $value }}
+{{ $key }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "nemcon.container" -}}
+image: {{ .Values.image | quote }}
+securityContext: { readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
+{{- end }}

@@ -1,0 +1,32 @@
+{{- if eq .Values.certificates.source "cert-manager" }}
+{{- $_ := required "The source cert-manager needs certificates.issuerRef.name." .Values.certificates.issuerRef.name }}
+{{- $names := list }}
+{{- $addresses := list "127.0.0.1" }}
+{{- range splitList "," (include "nemcon.hosts" .) }}
+{{- if regexMatch "^[0-9.]+$|:" . }}{{ $addresses = append $addresses . }}{{ else }}{{ $names = append $names . }}{{ end }}
+{{- end }}
+{{- range prepend (splitList "," (include "nemcon.callers" .)) "serve" }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: { name: {{ $.Release.Name }}-{{ . }}, labels: {{ include "nemcon.labels" $ }} }
+spec:
+  secretName: {{ $.Release.Name }}-{{ . }}-tls
+  commonName: {{ quote . }}
+  duration: {{ mul $.Values.certificates.days 24 }}h
+  issuerRef: {{ toJson $.Values.certificates.issuerRef }}
+  privateKey: { algorithm: ECDSA, rotationPolicy: Always }
+  {{- if eq . "serve" }}
+  usages: [digital signature, server auth, client auth]
+  dnsNames: {{ toJson $names }}
+  ipAddresses: {{ toJson $addresses }}
+  uris:
+    - role://nemcon/coordinator/coordinator
+    {{- range $name, $_ := $.Values.databases }}
+    - role://nemcon/participant/{{ $name }}
+    {{- end }}
+  {{- else }}
+  usages: [digital signature, client auth]
+  {{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,50 @@
+{{- $selector := include "nemcon.selector" . }}
+# Each pod runs a coordinator and a replica of every participant, and takes over if another pod is lost.
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: {{ .Release.Name }}, labels: {{ include "nemcon.labels" . }} }
+spec:
+  replicas: {{ .Values.replicas }}
+  # A pod with a wrong Secret never gets ready, and so replaces no running pod.
+  strategy: { rollingUpdate: { maxUnavailable: 0, maxSurge: 1 } }
+  selector: { matchLabels: {{ $selector }} }
+  template:
+    metadata: { labels: {{ $selector }} }
+    spec:
+      automountServiceAccountToken: false
+      {{- include "nemcon.pod" . | nindent 6 }}
+      topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: {{ $selector }} }
+        {{- end }}
+      containers:
+        - name: nemcon
+          {{- include "nemcon.serve" . | nindent 10 }}
+          ports: [{ name: nemcon, containerPort: 7410 }, { name: probes, containerPort: 7409 }]
+          startupProbe: { httpGet: { port: probes, path: /livez }, periodSeconds: 2, failureThreshold: 150 }
+          # The replay of a large journal holds the process up.
+          livenessProbe: { httpGet: { port: probes, path: /livez }, timeoutSeconds: 5, failureThreshold: 6 }
+          readinessProbe: { httpGet: { port: probes, path: /readyz }, periodSeconds: 2, timeoutSeconds: 2 }
+          # Clients still find the pod's address for a moment after its deletion.
+          lifecycle: { preStop: { sleep: { seconds: 5 } } }
+      {{- include "nemcon.serveVolumes" . | nindent 6 }}
+---
+apiVersion: v1
+kind: Service
+metadata: { name: {{ .Release.Name }}, labels: {{ include "nemcon.labels" . }} }
+spec:
+  # The name has the address of each pod, so a client can go round a lost one.
+  clusterIP: None
+  selector: {{ $selector }}
+  # A service mesh must pass the bytes on as they are.
+  ports: [{ name: tcp-nemcon, port: 7410, targetPort: nemcon, appProtocol: tcp }]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: {{ .Release.Name }}, labels: {{ include "nemcon.labels" . }} }
+spec:
+  maxUnavailable: 1
+  selector: { matchLabels: {{ $selector }} }

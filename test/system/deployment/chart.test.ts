@@ -1,0 +1,97 @@
+/** What the Helm chart renders. `bash .ci/run kubernetes` installs it. */
+
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { parse, parseAllDocuments } from "yaml";
+import { condaPrograms } from "../../support/conda.ts";
+import { inCi } from "../../support/counts.ts";
+import { deploy } from "./containers.ts";
+import { schemaFaults } from "./kubernetes-schemas.ts";
+
+const programs = condaPrograms("kubernetes-helm");
+const RULES = join(deploy, "../docs/prometheus-rules.yaml");
+const NEEDED = "image=nemcon,databases.orders=orders-database,databases.stock=stock-database";
+
+const objectsIn = (text: string) => parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
+
+function helm(...flags: string[]) {
+  if (programs === null) throw new Error("Helm is not installed. bash .ci/run installs it.");
+  const command = ["template", "nemcon", join(deploy, "chart"), "--namespace", "shop", ...flags];
+  return spawnSync(join(programs, "helm"), command, { encoding: "utf8" });
+}
+
+/** @returns the objects of a kind */
+function render(values = "replicas=2", ...flags: string[]) {
+  const { stdout, stderr, status } = helm("--set", NEEDED, "--set", values, ...flags);
+  expect(status, stderr).toBe(0);
+  return (kind: string) => objectsIn(stdout).filter((each) => each.kind === kind);
+}
+
+describe.skipIf(programs === null && !inCi)("the chart", () => {
+  test("has the servers of the manifests for kustomize, apart from names and the headless Service", () => {
+    const rendered = render();
+    const alike = (object: unknown): unknown =>
+      JSON.parse(JSON.stringify(object).replace("nemcon-serve-tls", "serve-tls"), (key, value) =>
+        ["app.kubernetes.io/instance", "items", "clusterIP"].includes(key) ? undefined : value,
+      );
+    const manifests = objectsIn(readFileSync(join(deploy, "kubernetes/services/nemcon.yaml"), "utf8"));
+    expect(manifests).toHaveLength(3);
+    for (const { kind, spec } of manifests) {
+      expect(rendered(kind).map((each) => alike(each.spec))).toEqual([spec]);
+      expect(rendered(kind).flatMap(schemaFaults)).toEqual([]);
+    }
+  });
+
+  test.for([
+    ["replicas=2", /image/],
+    [`${NEEDED},replica=3`, /replica/],
+    [`${NEEDED},databases.My_Shop=a`, /My_Shop/],
+    [`${NEEDED},certificates.callers={authority}`, /callers/],
+    [`${NEEDED},certificates.source=secret`, /needs certificates\.(server|admin)Secret/],
+    [`${NEEDED},certificates.source=cert-manager`, /needs certificates.issuerRef.name/],
+    [`${NEEDED},monitoring.rules=docs/prometheus-rules.yaml`, /--set-file/],
+  ] as const)("refuses %s", ([values, cause]) => {
+    expect(helm("--set", values)).toMatchObject({ status: 1, stderr: expect.stringMatching(cause) });
+  });
+
+  test("runs a new Job for certificates exactly if their names change", () => {
+    const jobOf = (values: string): string => render(values)("Job")[0].metadata.name;
+    expect(jobOf("replicas=3")).toBe(jobOf("replicas=2"));
+    expect(jobOf("databases.mail=mail-database")).not.toBe(jobOf("replicas=2"));
+  });
+
+  test("asks cert-manager for the names and usages that servers and callers need", () => {
+    const rendered = render(
+      "certificates.source=cert-manager,certificates.issuerRef.name=a,certificates.hosts={10.0.0.1}",
+    );
+    expect([rendered("Job"), rendered("Secret")]).toEqual([[], []]);
+    expect(rendered("Certificate").map(({ spec }) => spec)).toMatchObject([
+      {
+        secretName: "nemcon-serve-tls",
+        usages: expect.arrayContaining(["server auth", "client auth"]),
+        dnsNames: expect.arrayContaining(["nemcon.shop.svc"]),
+        ipAddresses: ["127.0.0.1", "10.0.0.1"],
+        uris: ["coordinator/coordinator", "participant/orders", "participant/stock"].map(
+          (each) => `role://nemcon/${each}`,
+        ),
+      },
+      { secretName: "nemcon-admin-tls", usages: ["digital signature", "client auth"] },
+    ]);
+  });
+
+  test("gives the Prometheus operator the manual's rules, and the admin's certificate", () => {
+    const values =
+      "monitoring.podMonitor=true,certificates.source=secret,certificates.serverSecret=a,certificates.adminSecret=b";
+    const rendered = render(values, "--set-file", `monitoring.rules=${RULES}`);
+    expect(rendered("PrometheusRule")[0].spec).toEqual(parse(readFileSync(RULES, "utf8")));
+    expect(rendered("PodMonitor")[0].spec.podMetricsEndpoints).toMatchObject([
+      { tlsConfig: { serverName: "nemcon.shop.svc", keySecret: { name: "b" } } },
+    ]);
+  });
+
+  test("has a pod with the proxy beside it, which fits the schemas of Kubernetes", () => {
+    expect(objectsIn(readFileSync(join(deploy, "kubernetes/proxy.yaml"), "utf8")).flatMap(schemaFaults)).toEqual([]);
+  });
+});
