@@ -35,7 +35,7 @@ import { consoleOf } from "./console/parts.ts";
 import { coordinatorsIn, Members } from "./replicas/members.ts";
 import { OtherCoordinators } from "./replicas/others.ts";
 import { ofOwnNode } from "./replicas/own-services.ts";
-import { coordinatorReach } from "./replicas/reach.ts";
+import { acceptorsObstacle, coordinatorReach } from "./replicas/reach.ts";
 import { EmbeddedCoordinator } from "./embedded.ts";
 import type { OfferedCoordinator } from "./offered.ts";
 
@@ -77,6 +77,7 @@ export function prepareCoordinator(
       config,
       url: config.journal,
       definitions: [services.coordinator, services.participant, services.messages, services.operator, services.console],
+      obstacleAtStart: (own) => acceptorsObstacle(config, own),
       reach: (own) => coordinatorReach(config, own, options.servedTogether),
       http: (http, own) =>
         httpOf(http, config.node, {

@@ -48,6 +48,10 @@ export class ParticipantReach implements ReplicaReach {
     return [database, "coordinator", ...coordinators, ...new Set(acceptors)];
   }
 
+  isVital(need: string): boolean {
+    return need.startsWith("database");
+  }
+
   async lacks(needs: readonly string[]): Promise<string[]> {
     const reached = await Promise.all(needs.map((need) => this.reaches(need)));
     return needs.filter((_, at) => reached[at] !== true);

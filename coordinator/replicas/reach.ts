@@ -13,6 +13,17 @@ interface LinkedCoordinator {
 /** No node can have this name. */
 const ACCEPTORS = "a majority of the acceptors";
 
+function lacksAcceptors({ parts, links }: LinkedCoordinator): boolean {
+  const all = parts.core.groups.members();
+  return all.length > 0 && 2 * all.filter((each) => links.isUp(each.node)).length <= all.length;
+}
+
+/** Why a coordinator could decide nothing under Paxos Commit, as a sentence; null: it could, or it has no acceptors. */
+export function acceptorsObstacle(config: CoordinatorConfig, own: LinkedCoordinator | undefined): string | null {
+  const isLacking = own === undefined ? config.acceptors.length > 0 : lacksAcceptors(own);
+  return isLacking ? "It has no links to a majority of its acceptors. Check their addresses and their logs." : null;
+}
+
 /**
  * @param own the node under its own name, if it has one
  * @param servedTogether the participants that have a replica in the process of each coordinator
@@ -30,9 +41,7 @@ export function coordinatorReach(
   const isLacking = (need: string): boolean => {
     const node = own();
     if (node === undefined) return true;
-    if (need !== ACCEPTORS) return !node.links.isUp(need) || lacksFirst(node);
-    const all = node.parts.core.groups.members();
-    return all.length > 0 && 2 * all.filter((each) => node.links.isUp(each.node)).length <= all.length;
+    return need === ACCEPTORS ? lacksAcceptors(node) : !node.links.isUp(need) || lacksFirst(node);
   };
   return {
     // Another replica may take a ping's time to notice that a peer is silent. A participant's handover comes first.
@@ -44,6 +53,7 @@ export function coordinatorReach(
       // Each replica adds its own to those of a plea, so the linked ones need not be sent.
       return [...participants, ACCEPTORS].filter(isLacking);
     },
+    isVital: (need) => need === ACCEPTORS,
     lacks: (needs) => Promise.resolve(needs.filter(isLacking)),
   };
 }

@@ -1,7 +1,7 @@
 /**
- * Keeps a new process from reporting that it is ready while it could not serve a database that a running process serves. A
- * rollout with a wrong password would otherwise replace every process that works. A database that is down for the running
- * process too makes nobody unready.
+ * Keeps a new process from reporting that it is ready while it can't do what a running process does. A rollout with a wrong
+ * password, or with acceptors that can't start, would otherwise replace every process that works. A database or a majority of
+ * acceptors that is down for the running process too makes nobody unready.
  */
 
 import { setTimeout as delay } from "node:timers/promises";
@@ -11,28 +11,25 @@ import type { ReplicaHealth } from "../operator/index.ts";
 export interface ComparedReplica {
   readonly health: ReplicaHealth;
   readonly replica: { readonly soundHolder: string | null };
-  tryTakeover(): Promise<void>;
+  obstacleAtStart(): Promise<string>;
 }
 
 /** Obstacles are tried again so often in a lease. */
 const TRIES = 3;
 
-/** Resolves when no participant is worse off here than at its holder, or when the signal aborts. */
+/** Resolves when no replica is worse off here than at another holder, or when the signal aborts. */
 export async function awaitParity(
-  participants: () => readonly ComparedReplica[],
+  replicas: () => readonly ComparedReplica[],
   leaseMs: number,
   log: Log,
   signal: AbortSignal,
 ): Promise<void> {
   const passed = new Set<ComparedReplica>();
   const logged = new Set<string>();
-  const left = (): ComparedReplica[] => participants().filter((each) => !passed.has(each));
+  const left = (): ComparedReplica[] => replicas().filter((each) => !passed.has(each));
   const pause = (ms: number): Promise<void> => delay(ms, undefined, { signal, ref: false }).catch(() => undefined);
   const obstacleAt = (each: ComparedReplica): Promise<string> =>
-    Promise.race([
-      each.tryTakeover().then(() => each.health.obstacle),
-      pause(leaseMs).then(() => "Its database does not answer."),
-    ]);
+    Promise.race([each.obstacleAtStart(), pause(leaseMs).then(() => "Its database does not answer.")]);
   const startMs = performance.now();
   while (!signal.aborted) {
     for (const each of left()) {

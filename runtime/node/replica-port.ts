@@ -149,9 +149,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     await main.replica.start();
     await endAll(this.neighbours.map(({ replica }) => replica.start()));
     const { leaseMs } = prepared.replication.config.times;
-    const participants = (): readonly ReplicaNodes<NodeParts>[] =>
-      prepared.role === "participant" ? this.all : this.neighbours;
-    void awaitParity(participants, leaseMs, prepared.log, this.stopping.signal).then(() => {
+    void awaitParity(() => this.all, leaseMs, prepared.log, this.stopping.signal).then(() => {
       this.hasStarted = !this.isStopping;
       return this.hasStarted && this.onLook();
     });

@@ -44,6 +44,8 @@ interface ReplicaRole<Parts extends NodeParts> {
   readonly check?: () => Promise<void>;
   /** Tries what a takeover needs beside the store. It never rejects. @returns what is missing; null: nothing */
   readonly tryTakeover?: (isStandby: boolean) => Promise<string | null>;
+  /** What keeps a new process from serving, as a sentence; null: nothing does. Default: what a takeover would lack. */
+  obstacleAtStart?(own: PresentNode<Parts> | undefined): string | null;
   /** Why no new journal may be made, as a sentence. Default: one may. */
   readonly whyNotNew?: (heads: readonly Head[]) => Promise<string | null>;
   /** @param own returns the node under its own name, if there is one */
@@ -157,6 +159,14 @@ export class ReplicaNodes<Parts extends NodeParts> {
 
   async tryTakeover(): Promise<void> {
     this.lack = (await this.prepared.replication.tryTakeover?.(this.replica.isFollowing)) ?? null;
+  }
+
+  /** What keeps this replica from serving as a running one does; empty: nothing does. */
+  async obstacleAtStart(): Promise<string> {
+    const { replication } = this.prepared;
+    if (replication.obstacleAtStart !== undefined) return replication.obstacleAtStart(this.nodes[0]) ?? "";
+    await this.tryTakeover();
+    return this.health.obstacle;
   }
 
   /** Whether this is the configured name, or the name that a restore has given to the node. */

@@ -13,6 +13,8 @@ export interface ReplicaReach {
   needs(): readonly string[];
   /** Those of the needs that this process does not reach. It never rejects. */
   lacks(needs: readonly string[]): Promise<readonly string[]>;
+  /** Whether a holder that lacks this need serves nothing. Default: no need is vital. */
+  isVital?(need: string): boolean;
   /** For how long offers have to last, in milliseconds: replicas notice at different times that a peer comes or goes. */
   readonly patienceMs: number;
 }

@@ -164,11 +164,15 @@ export class Replica {
     return this.isLocalCompared ? "compared" : "uncompared";
   }
 
-  /** The other process that serves this participant, and does not say that it lacks its database; null: there is none. */
+  /** The address of another process that serves this role, and does not say that it lacks a vital need; null: there is none. */
   get soundHolder(): string | null {
-    const head = this.heads.find(({ name }) => name === this.options.node);
-    if (head === undefined || this.held.size > 0 || head.free !== null || head.state !== "active") return null;
-    return this.handover.lackedBy(head.holder).some((need) => need.startsWith("database")) ? null : head.address;
+    const { role, reach } = this.options;
+    const others = this.heads.filter((head) => head.role === role && head.free === null && !this.held.has(head.name));
+    // A process pleads only under its own name, and may hold adopted names too.
+    const hindered = others
+      .filter(({ holder }) => this.handover.lackedBy(holder).some((need) => reach.isVital?.(need)))
+      .map(({ address }) => address);
+    return others.find(({ state, address }) => state === "active" && !hindered.includes(address))?.address ?? null;
   }
 
   /** Whether this is the secret of a name that it holds. */

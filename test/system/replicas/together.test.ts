@@ -175,6 +175,30 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     await group.commit(second.address, "beside", "orders");
   });
 
+  test("is not ready while it lacks its acceptors, unless the running one lacks them too", async () => {
+    const { group, serve, journal } = await setUp();
+    const acceptor = await group.add("a1", "acceptor", "--node", "a1");
+    const paxos = ["--acceptors", `a1@${acceptor.address}`];
+    const [first, second, third] = [
+      await group.add("first", ...serve, ...journal),
+      await group.add("second", ...serve, ...journal, ...paxos),
+      await group.add("third", ...serve, ...journal, ...paxos),
+    ];
+    await first.start();
+    const started = second.start();
+    await group.until("the log says why", () =>
+      second.stderr.includes(`as the one at ${first.address} does. It has no links to a majority of its acceptors`),
+    );
+    expect([await readinessOf(first), await readinessOf(second)]).toEqual([200, 503]);
+    await acceptor.start();
+    expect(await started, second.stderr).toBe(true);
+    await first.kill("SIGTERM");
+    await group.commit(second.address, "with acceptors", "stock");
+    await acceptor.kill();
+    expect(await third.start(), third.stderr).toBe(true);
+    expect([await readinessOf(second), await readinessOf(third)]).toEqual([200, 200]);
+  }, 240_000);
+
   test("goes on beside a retired database, restores without it, and parks the messages that waited", async () => {
     const { group, serve, journal } = await setUp();
     const server = await group.add("only", ...serve.slice(0, 2));
