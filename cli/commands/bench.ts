@@ -56,7 +56,7 @@ export function define(command: Command, shell: Shell): void {
   command
     .description(
       "Measures two-phase commit and Paxos Commit on this machine, and compares them with the measured limits of the machine. " +
-        "It runs real processes with forced writes, and compares every answer with the databases. docs/reference/benchmarks.md explains the figures.",
+        "It runs real processes with forced writes, and compares every answer with the databases. lab/bench/README.md explains the figures.",
     )
     .addOption(
       new Option(

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { nodeOrms } from "../support/orms.ts";
 import { blocksOf, RUNS, SINGLE_BLOCKS, singleBlocksOf, withBlocks, type Reports } from "./tables.ts";
 
-const PAGES = ["README.md", "docs/reference/benchmarks.md", "docs/reference/benchmark-tables.md"];
+const PAGES = ["README.md", "docs/reference/benchmarks.md", "lab/bench/README.md"];
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
 const chosen = process.argv.slice(3);

@@ -32,7 +32,7 @@ export function pageOf(contents: ReportContents, nemcon: string, command: string
     ]),
     "## How it is measured",
     bullets([
-      `${data}, and the seed is ${workload.seed}. Rates and times are medians of ${rounds === 1 ? "one round" : `${rounds} rounds`} of ${seconds} s. docs/reference/benchmarks.md explains each row.`,
+      `${data}, and the seed is ${workload.seed}. Rates and times are medians of ${rounds === 1 ? "one round" : `${rounds} rounds`} of ${seconds} s. lab/bench/README.md explains each row.`,
       `The answers of every measurement are compared with the databases: ${compared.toLocaleString("en-US")} in this run${violations.length === 0 ? ", and all agree" : ""}. One answer that does not agree makes a run invalid.`,
     ]),
     ...(violations.length === 0 ? [] : ["**Invalid:**", bullets(violations)]),
