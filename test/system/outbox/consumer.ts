@@ -1,7 +1,8 @@
 /**
  * An application that consumes through an inbox table: `consumer.ts FILE PORT [unreliable]`. It loses its answer to some
  * first deliveries after their commit, so the sidecar has to repeat them. An unreliable one also takes random times, fails
- * for each poison message, and fails for all messages while its table `outage` has a row.
+ * for each poison message, and fails for all messages while its table `outage` has a row. Each one fails for the keys in its
+ * table `down`, as if their shard were down.
  */
 
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -16,6 +17,7 @@ database.pragma("synchronous = OFF");
 const note = database.prepare("INSERT INTO inbox VALUES (?) ON CONFLICT DO NOTHING");
 const apply = database.prepare("INSERT INTO effect VALUES (?, ?, ?)");
 const countOutage = database.prepare("UPDATE outage SET requests = requests + 1");
+const countDown = database.prepare("UPDATE down SET requests = requests + 1 WHERE key = ?");
 const handle = database.transaction((id: string, { source, subject, data }: Record<string, string>) => {
   const isNew = note.run(id).changes === 1;
   if (isNew) apply.run(source, subject, data);
@@ -27,6 +29,10 @@ async function answer(request: IncomingMessage, response: ServerResponse): Promi
   const event = (await json(request).catch(() => null)) as Record<string, string> | null;
   if (event === null || request.headers["nemcon-token"] !== process.env["NEMCON_SUBSCRIPTION_TOKEN"]) {
     response.writeHead(403).end();
+    return;
+  }
+  if (countDown.run(event["subject"]).changes > 0) {
+    response.writeHead(500).end();
     return;
   }
   if (unreliable !== undefined) {

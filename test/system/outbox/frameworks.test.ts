@@ -15,7 +15,7 @@ import { launch } from "../../support/launch.ts";
 import { examplesOf } from "../manual/page.ts";
 import { replicas } from "../replicas/replicas.ts";
 
-const examples = examplesOf("docs/use/sidecar.md#rails-and-laravel");
+const examples = ["ruby/README.md#messages#on-sqlite", "php/README.md#messages#on-sqlite"].flatMap(examplesOf);
 const example = (words: string): string => examples.find((each) => each.includes(words))!;
 const output = async (program: string, ...args: string[]) => (await promisify(execFile)(program, args)).stdout;
 const ILLUMINATE = "/usr/share/php/Illuminate";

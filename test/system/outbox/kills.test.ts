@@ -1,7 +1,6 @@
 /** From outbox tables through a subscription into an inbox table, while every process is killed. */
 
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { RemoteCoordinator } from "../../../client/connection/coordinator.ts";
@@ -12,13 +11,13 @@ import { isMissing, startServer } from "../../support/database-servers.ts";
 import { launch } from "../../support/launch.ts";
 import { outboxDefinition } from "../../support/outbox.ts";
 import { replicas, type ReplicaProcess } from "../replicas/replicas.ts";
+import { byKey, consumer, createInbox } from "./inbox.ts";
 import { isPoison, POISONED_KEYS } from "./poison.ts";
 import { insertMessage, openSession, SENT, write } from "./writers.ts";
 
 const WRITERS = 8;
 /** Each round kills every process once. */
 const ROUNDS = byTier({ quick: 1, ci: 1, soak: 6 });
-const consumer = fileURLToPath(new URL("consumer.ts", import.meta.url));
 
 interface Victim {
   kill(): Promise<unknown>;
@@ -38,19 +37,13 @@ interface Exchange {
 /** An application with an inbox, beside its sidecar. */
 function subscriber(group: Group, name: string, { urls, nodes, atOnce }: Exchange) {
   const file = join(group.directory, `${name}.db`);
-  const database = new Database(file, { timeout: 60_000 });
-  onTestFinished(() => void database.close());
-  database.exec(`PRAGMA journal_mode = WAL; CREATE TABLE inbox (id PRIMARY KEY); CREATE TABLE effect (source, key, n);
-    CREATE TABLE outage (requests)`);
-  const effects = database
-    .prepare<[string], unknown[]>("SELECT key, n FROM effect WHERE source = ? ORDER BY rowid")
-    .raw();
+  const { database, effectsOf } = createInbox(file);
   let sidecar: ReturnType<typeof launch>;
   const kill = () => (sidecar.child.kill("SIGKILL"), sidecar.finished);
   onTestFinished(async () => void (await kill()));
   return {
     database,
-    effectsOf: (source: string) => effects.all(`/participants/${source}/topics/t`),
+    effectsOf,
     said: () => sidecar.printed.both,
     kill,
     /** @param isBooting whether the application never opens its port */
@@ -152,7 +145,6 @@ async function expectExchange(group: Group, exchange: Exchange): Promise<void> {
     await group.until("the last message arrives", () => effectsOf(name).some(([key]) => key === "z"));
     const all = [...sent, ["z", 1]];
     const good = all.filter((each) => !isPoison(each));
-    const byKey = (effects: unknown[][]) => effects.toSorted(([a], [b]) => String(a).localeCompare(String(b)));
     if (lateOne !== null) {
       await group.until(
         "both have all",
