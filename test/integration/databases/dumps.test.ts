@@ -61,10 +61,17 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     expect(await doctor(copy().urlOf("examined"))).not.toContain("binary log");
   });
 
-  test.for(["replica", "mysqlbinlog"])("from the manual's dump, %s gets each commit and no abort", async (way) => {
+  const WAYS = ["replica", "mysqlbinlog", "a replica after a crash"];
+  test.for(WAYS)("from the manual's dump, %s gets each commit and no abort", async (way) => {
     const { cluster, database, terminal, decide, atCopy, loadDump, balances } = await withPreparedBranch();
     // Without its session, the branch has no metadata lock that the dump could wait for.
     if (way === "replica") await cluster.stop("a").then(() => cluster.serve("a"));
+    if (way.includes("crash"))
+      await cluster
+        .stop("a")
+        .then(primary().kill)
+        .then(primary().start)
+        .then(() => cluster.serve("a"));
     const steps = pageOf("docs/use/databases.md#the-binary-log")("mysqldump");
     const dumped = terminal.run(steps.replaceAll(/shop(?!\.)/g, database));
     const waiting = "SELECT 1 FROM information_schema.processlist WHERE info LIKE '%SHARE MODE'";
@@ -74,7 +81,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await (await cluster.inDoubt([add("a", 1, 2)])).decide("no");
     await (await cluster.inDoubt([add("a", 2, 2)])).decide("yes");
     const { clause, log } = await loadDump();
-    if (way === "replica") expect(await replicateFrom(clause)).toBe(0);
+    if (way.includes("replica")) expect(await replicateFrom(clause)).toBe(0);
     else await terminal.run(`${log} | ${atCopy}`);
     await cluster.serve("a", { database: copy().urlOf(database) });
     await cluster.rows("a", "SELECT 1");
