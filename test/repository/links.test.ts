@@ -29,7 +29,9 @@ function deadLinks(pages: readonly string[], isThere: (path: string) => boolean)
 }
 
 test("in the repository", () => {
-  const pages = globSync("{*.md,{docs,examples,spec}/**/*.md,{ruby,php,java,go}/*.md}", { cwd: root });
+  const pages = globSync("{*.md,{docs,examples,spec}/**/*.md,{client,orm,python,ruby,php,java,go,lab/bench}/*.md}", {
+    cwd: root,
+  });
   expect(pages.length).toBeGreaterThan(20);
   expect(deadLinks(pages, (path) => existsSync(join(root, path)))).toEqual([]);
 });

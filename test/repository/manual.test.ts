@@ -7,15 +7,21 @@ import { examplesOf } from "../system/manual/page.ts";
 
 const root = new URL("../../", import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, root), "utf8");
-const pages = globSync("docs/**/*.md", { cwd: root }).map((page) => page.replaceAll("\\", "/"));
+const PAGES = ["docs/**/*.md", "{client,orm,python,lab/bench,examples/sagas}/README.md", "examples/recipes/*.md"];
+const pages = globSync(PAGES, { cwd: root }).map((page) => page.replaceAll("\\", "/"));
 
 test("a test reads the page or the section of each example", () => {
-  const tests = globSync(["test/**/*.test.ts", "test/machines/*.ts"], { cwd: root }).map(read).join("\n");
+  const tests = globSync(["test/**/*.test.ts", "test/machines/*.ts", "test/integration/databases/enlist/examples.ts"], {
+    cwd: root,
+  })
+    .map(read)
+    .join("\n");
   const withExamples = pages.filter((page) => examplesOf(page).length > 0);
   expect(withExamples.length).toBeGreaterThan(10);
   for (const page of withExamples) {
-    const paths = new Set(tests.match(new RegExp(`${page.slice("docs/".length)}(#[\\w-]+)*(?=")`, "g")));
-    const covered = [...paths].flatMap((path) => examplesOf(`docs/${path}`));
+    const name = page.replace(/^docs\//, "");
+    const paths = new Set(tests.match(new RegExp(`${name}(#[\\w-]+)*(?=")`, "g")));
+    const covered = [...paths].flatMap((path) => examplesOf(path.replace(name, page)));
     expect(
       examplesOf(page).filter((example) => !covered.includes(example)),
       page,

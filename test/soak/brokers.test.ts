@@ -31,7 +31,7 @@ import { enlist } from "nemcon/orm";
 
 const pool = new pg.Pool({ connectionString: process.env.DATABASE, max: 24 }).on("error", console.error);
 const service = enlist(pool, { client: connect(process.env.COORDINATOR), participant: "shop" });
-${examplesOf("docs/use/brokers.md#rabbitmq-and-kafka").join("\n")}`;
+${examplesOf("examples/recipes/brokers.md").join("\n")}`;
 
 function judge(effects: readonly number[]) {
   const missing = new Set(ORDERS);

@@ -1,4 +1,4 @@
-"""Atomic commit across services (docs/use/python.md). `nemcon.sqlalchemy` and `nemcon.django` have the middleware."""
+"""Atomic commit across services (python/README.md). `nemcon.sqlalchemy` and `nemcon.django` have the middleware."""
 
 from pkgutil import extend_path as _extend_path
 

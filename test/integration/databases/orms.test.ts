@@ -31,7 +31,7 @@ function project(): string {
   const take = pageOf(
     "docs/use/orms.md#a-callee-and-a-caller#setting-up",
     "docs/reference/joined-requests.md#shared-queues",
-    "docs/reference/tickets.md#explicit-joins-in-node",
+    "docs/use/older-ways.md#explicit-joins-in-node",
   );
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
   return folder;

@@ -44,8 +44,8 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("the Python package, installed as its page says, runs the page's examples", async () => {
     const folder = ownFolder();
     const take = pageOf(
-      "docs/use/python.md#setting-up#locks-outside-the-database#sentry#begin-a-transaction",
-      "docs/reference/tickets.md#explicit-tickets-in-python",
+      "python/README.md#setting-up#sentry#begin-a-transaction#explicit-tickets",
+      "examples/recipes/locks.md#in-python",
     );
     const [python] = await pythonOrms();
     mkdirSync(join(folder, "node_modules"));
@@ -56,11 +56,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
     const messaging = programOf(
       "python_messaging_page.py",
-      pageOf(
-        "docs/use/messaging.md#in-python",
-        "docs/use/keys.md#in-python",
-        "docs/use/python.md#work-after-the-decision#the-hooks-of-orms",
-      ),
+      pageOf("python/README.md#messages#idempotency-keys#work-after-the-decision#the-hooks-of-orms"),
     );
     writeFileSync(join(folder, "test_messaging_page.py"), messaging);
     const { cluster, url, orders, sidecar } = await withOrders();

@@ -1,11 +1,12 @@
-/** The examples of docs/use/testing.md are tests, and run here as the page has them. */
+/** The examples of client/README.md for a simulated cluster are tests, and run here as the page has them. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { textOf } from "../../system/manual/page.ts";
 
-const page = readFileSync(new URL("../../../docs/use/testing.md", import.meta.url), "utf8");
+const page = textOf("client/README.md#a-simulated-cluster");
 const source = [...page.matchAll(/```ts\n(.*?)```/gsu)]
   .map(([, example = ""]) => example)
   .join("\n")

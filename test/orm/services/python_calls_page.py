@@ -1,4 +1,4 @@
-"""The Python examples of docs/use/calls.md: a gRPC service that stores a text, and passes it on to another service."""
+"""The examples for calls in python/README.md: a gRPC service that stores a text, and passes it on to another service."""
 
 import os
 from concurrent.futures import ThreadPoolExecutor

@@ -1,4 +1,4 @@
-"""The examples of docs/use/python.md and docs/reference/tickets.md. pytest runs them beside the package's own tests."""
+"""The examples of python/README.md and examples/recipes/locks.md. pytest runs them beside the package's own tests."""
 import os
 import threading
 import fastapi, flask, pytest, requests, sentry_sdk, sqlalchemy

@@ -10,8 +10,7 @@ const goSources = join(import.meta.dirname, "go");
 
 /** Generates the code with the page's own commands. */
 async function buildGo(folder: string, page: string): Promise<CommandLine> {
-  const [, section = ""] = page.split("### Go");
-  const [template = "", commands = ""] = Array.from(section.matchAll(/```\w+\n([^]*?)```/g), ([, code]) => code);
+  const [template = "", commands = ""] = Array.from(page.matchAll(/```\w+\n([^]*?)```/g), ([, code]) => code);
   cpSync(goSources, folder, { recursive: true });
   cpSync(join(root, "proto/nemcon"), join(folder, "node_modules/nemcon/dist/proto/nemcon"), { recursive: true });
   writeFileSync(join(folder, "buf.gen.yaml"), template);

@@ -1,4 +1,4 @@
-/** Runs the TypeScript examples of docs/use/calls.md as they are written. */
+/** Runs the examples for gRPC in docs/use/calls.md and orm/README.md as they are written. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -27,7 +27,8 @@ service Shop { rpc Sell (Item) returns (Item); }`;
 /** An Item with the id "a", as protobuf encodes it. */
 const ITEM = "\n\u0001a";
 
-const example = (words: string) => examplesOf("docs/use/calls.md").find((each) => each.includes(words))!;
+const example = (words: string) =>
+  ["docs/use/calls.md", "orm/README.md#grpc-servers"].flatMap(examplesOf).find((each) => each.includes(words))!;
 
 /** @param given the variables that the code uses @param result the variable to return */
 function run(code: string, given: Readonly<Record<string, unknown>>, result: string): Promise<Untyped> {

@@ -66,7 +66,7 @@ test.concurrent("a try, confirm or cancel that is repeated or late takes effect 
 test("the page on sagas quotes the programs that run", () => {
   const oneLine = (text: string): string => text.replaceAll(/\s+/g, " ");
   const programs = globSync(join(folder, "*/*.mts")).map((file) => oneLine(readFileSync(file, "utf8")));
-  const examples = examplesOf("docs/use/sagas.md").map(oneLine);
+  const examples = examplesOf("examples/sagas/README.md").map(oneLine);
   expect(examples).not.toEqual([]);
   expect(examples.filter((example) => !programs.some((program) => program.includes(example)))).toEqual([]);
 });

@@ -68,7 +68,7 @@ test("the tutorial and README's services, from a PostgreSQL as it is installed",
   await terminal.run(page("kill -9"));
   await linked();
   expect(await terminal.run(page("SELECT"))).toBe("committed\norder-1|lamp|2\nlamp|3\n");
-  await followOnSqlite(page);
+  await followOnSqlite(pageOf("examples/recipes/sqlite-tutorial.md"));
 
   const readme = (words: string): string => examplesOf("README.md").find((each) => each.includes(words)) ?? "";
   await terminal.run("kill %?nemcon.log; wait %?nemcon.log");

@@ -20,7 +20,7 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   const terminal = new Terminal();
   await terminal.dev(`${SMALL} --customers 10`);
 
-  const client = pageOf("docs/use/client.md#connecting#a-whole-transaction-in-one-call#step-by-step");
+  const client = pageOf("client/README.md#connecting#a-whole-transaction-in-one-call#step-by-step");
   await terminal.save(client("connect(") + client("submit(") + client("transact("), "client.mts");
   expect(await terminal.run("node client.mts")).toMatch(/^\[ \{ balance: \d+ \} \]\n\d+\n$/);
 
@@ -47,8 +47,6 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
     INSERT INTO checking VALUES (1, 100); CREATE TABLE ledger (customer, delta)"`);
   await terminal.run(defined("nemcon participant"));
   expect(await terminal.run(defined("--call"))).toContain("committed");
-  // test/system/clients/embedding.test.ts runs this one, and kills it.
-  defined("defineOperation");
 
   expect(await terminal.run(pageOf("docs/operate/operations.md#what-to-monitor")("in-doubt"))).toMatch(/^true$/m);
 });

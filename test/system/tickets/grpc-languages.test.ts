@@ -1,4 +1,4 @@
-/** Node and Python call each other over gRPC, with the Python examples of docs/use/calls.md. */
+/** Node and Python call each other over gRPC, with the examples of python/README.md. */
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,7 +14,7 @@ import { isMissing } from "../../support/database-servers.ts";
 import { pythonOrms } from "../../support/orms.ts";
 import { examplesOf } from "../manual/page.ts";
 
-const example = (words: string) => examplesOf("docs/use/calls.md").find((each) => each.includes(words))!;
+const example = (words: string) => examplesOf("python/README.md#calls").find((each) => each.includes(words))!;
 
 describe.skipIf(isMissing("postgres"))("gRPC between languages", () => {
   const shops = sharedShops();

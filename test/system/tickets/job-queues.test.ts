@@ -15,7 +15,7 @@ import { examplesOf } from "../manual/page.ts";
 import { main } from "../processes.ts";
 
 const example = (words: string): string =>
-  examplesOf("docs/use/brokers.md#job-queues").find((each) => each.includes(words))!;
+  examplesOf("examples/recipes/job-queues.md").find((each) => each.includes(words))!;
 
 /** Each program sets its queue up, and adds a job if it has a ticket. */
 const inNode = (queue: string, route: string): string => `

@@ -36,8 +36,9 @@ const MODELS = `model item {\n  id String @id\n}\nmodel kinds {\n${KINDS.join("\
 async function project(provider?: string) {
   const folder = ownFolder();
   const take = pageOf(
-    "docs/use/orms.md#on-mysql-and-mariadb#the-branch-route-on-postgresql",
-    "docs/use/client.md#kysely-and-drizzle-on-a-sqlite-branch",
+    "docs/use/orms.md#on-mysql-and-mariadb",
+    "orm/README.md#the-branch-route-on-postgresql",
+    "docs/use/older-ways.md#kysely-and-drizzle-on-a-sqlite-branch",
     "docs/use/orms.md#on-sqlite",
   );
   // test/system/sqlite/own-connection.test.ts runs this one.

@@ -1,4 +1,4 @@
-/** Runs the examples of docs/reference/joined-requests.md and docs/use/messaging.md as they are written. */
+/** Runs the examples for joined requests and messages on Node as they are written. */
 
 import assert from "node:assert/strict";
 import { compileFunction } from "node:vm";
@@ -9,7 +9,10 @@ import type { Untyped } from "./servers.ts";
 export const sharedExamples = (): string[] =>
   [
     "docs/reference/joined-requests.md#work-after-the-decision#failures-with-a-status-below-500",
-    "docs/reference/joined-requests.md#lazy-results#clients-that-batch-calls#keeping-tickets-private",
+    "docs/reference/joined-requests.md#clients-that-batch-calls#keeping-tickets-private",
+    "orm/README.md#lazy-results#shutting-down#sentry",
+    "examples/recipes/caches.md",
+    "examples/recipes/locks.md#in-node",
     "docs/use/messaging.md#sending#consuming",
   ].flatMap(examplesOf);
 

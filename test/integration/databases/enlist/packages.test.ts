@@ -82,7 +82,7 @@ test("the manual and the errors name the versions that the tests run", () => {
   const { dependencies } = JSON.parse(read("test/orm/packages/package.json"));
   for (const [name, { oldest, newest }] of Object.entries(TESTED_VERSIONS)) {
     expect(dependencies[name]).toBe(newest);
-    expect(read("docs/use/orms.md").replaceAll(/ +/g, " ")).toContain(`| \`${name}\` | ${oldest} | ${newest} |`);
+    expect(read("orm/README.md").replaceAll(/ +/g, " ")).toContain(`| \`${name}\` | ${oldest} | ${newest} |`);
   }
 });
 
