@@ -1,4 +1,4 @@
-/** An application's work that follows its response, of which it tells its sidecar (docs/reference/tickets.md#work-after-the-response). */
+/** An application's work that follows its response, of which it tells its sidecar (docs/internals/packages.md#work-after-the-response). */
 
 /** `discarded`: the client does not get the response, since the request runs again or the proxy answers by itself. */
 export type ResponseFate = "committed" | "aborted" | "discarded";

@@ -1,5 +1,5 @@
 /**
- * Parts on SQLite over HTTP (docs/reference/tickets.md#parts-on-sqlite). A service has to fail unless its rows were taken, so
+ * Parts on SQLite over HTTP (docs/internals/packages.md#parts-on-sqlite). A service has to fail unless its rows were taken, so
  * here an abort is an HTTP error. Each error has the header that the service passes on to its caller.
  */
 

@@ -1,4 +1,4 @@
-"""Learns from the sidecar's proxy what becomes of a response (docs/reference/tickets.md#work-after-the-response)."""
+"""Learns from the sidecar's proxy what becomes of a response (docs/internals/packages.md#work-after-the-response)."""
 
 import json
 import threading

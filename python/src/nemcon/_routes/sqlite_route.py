@@ -1,5 +1,5 @@
 """
-A part on SQLite (docs/reference/tickets.md#parts-on-sqlite). The request runs in a transaction that never commits: its
+A part on SQLite (docs/internals/packages.md#parts-on-sqlite). The request runs in a transaction that never commits: its
 changed rows are read out, rolled back, and handed to the participant, which writes all the SQL for that.
 """
 
