@@ -7,7 +7,11 @@ import { examplesOf } from "../system/manual/page.ts";
 
 const root = new URL("../../", import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, root), "utf8");
-const PAGES = ["docs/**/*.md", "{client,orm,python,lab/bench,examples/sagas}/README.md", "examples/recipes/*.md"];
+const PAGES = [
+  "docs/**/*.md",
+  "{client,orm,python,lab/bench,examples/sagas,examples/transfer}/README.md",
+  "examples/recipes/*.md",
+];
 const pages = globSync(PAGES, { cwd: root }).map((page) => page.replaceAll("\\", "/"));
 
 test("a test reads the page or the section of each example", () => {

@@ -23,7 +23,7 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
 const stubs = join(root, "test", "orm", "stubs");
 const SOURCES = "--conditions=nemcon-source";
 const example = (name: string): string =>
-  ["docs/use/testing.md", "python/README.md#testing"].flatMap(examplesOf).find((each) => each.includes(name)) ?? "";
+  ["orm/README.md#testing", "python/README.md#testing"].flatMap(examplesOf).find((each) => each.includes(name)) ?? "";
 
 async function opened(options: TestClusterOptions) {
   const cluster = await testCluster(options);

@@ -32,7 +32,7 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   expect(await terminal.run(http("/begin"))).toMatch(/"rows":\[\[-?\d+\]\].*"outcome":"committed"/s);
   expect(await terminal.run(http("/messages"))).toMatch(/"committed".*"body":\{"customer":1\}.*"operation":\{"take":/s);
 
-  const sidecar = pageOf("docs/use/sidecar.md#a-first-application", "docs/use/sqlite.md#taking-turns");
+  const sidecar = pageOf("examples/transfer/README.md");
   const app = example("transfer/app.py");
   await terminal.save(app);
   const twice = sidecar("nemcon sidecar").repeat(2);
@@ -60,8 +60,6 @@ test("keys, messages, locks and relays", async () => {
   // test/integration/databases/enlist/consume.test.ts runs these two.
   page("service.atomic");
   page("service.consume");
-  // keys.test.ts beside it runs this one.
-  page("atomicRequests");
   const tables = page("CREATE TABLE").split("\n");
   const at = (name: string): string => tables.filter((line) => line.endsWith(`at ${name}`)).join("\n");
   await terminal.save(at("shop"), "shop.sql");

@@ -488,7 +488,8 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   });
 
   test.each(Object.entries(frameworks))("%s runs a chosen request without a key once, as a whole", async (_, start) => {
-    const example = examplesOf("docs/use/messaging.md").find((each) => each.includes("atomicRequests")) ?? "";
+    const example =
+      examplesOf("orm/README.md#sending-from-a-products-hooks").find((each) => each.includes("atomicRequests")) ?? "";
     const withOptions = compileFunction(`${example}; return service.atomicRequests`, ["enlist", "pool", "client"]);
     const { when } = withOptions((_pool: unknown, options: unknown) => options);
     const { service, put, local, items, client } = open({
