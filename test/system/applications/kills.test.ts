@@ -29,7 +29,7 @@ import { coveredWith, inSoak } from "../../support/counts.ts";
 const KILLS = Number(process.env["KILLS"] ?? (inSoak ? 36 : 2));
 const PROTOCOLS = ["2pc", "3pc", "paxos-commit"];
 const TIMEOUT_MS = 900_000;
-const page = readFileSync(new URL("../../../examples/recipes/go-protos.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../examples/recipes/protos.md", import.meta.url), "utf8");
 const random = new SeededRandom(Number(process.env["SEED"] ?? 1));
 
 const move = (id: number, amount: number) => ({ call: "move", arguments: { id, amount } });

@@ -18,7 +18,8 @@ test("a service joins with its own connection, with the library, and over HTTP",
   const participants = ["orders", "stock"].map((name) => `--participant ${name}=${postgres.urlOf(name)}`).join(" ");
   await terminal.dev(`nemcon dev --acceptors 0 --coordinators 1 ${participants}`);
   const page = pageOf(
-    "docs/reference/tickets.md#the-caller#the-callee-on-postgresql#the-callee-through-the-coordinator#without-the-library",
+    "client/README.md#calling-a-service-with-a-ticket",
+    "docs/reference/tickets.md#the-callee-on-postgresql#the-callee-through-the-coordinator#without-the-library",
   );
   const pool = `import { createServer } from "node:http";\nimport pg from "${import.meta.resolve("pg")}";
     const pool = new pg.Pool({ connectionString: "${postgres.urlOf("stock")}" });\n`;

@@ -151,7 +151,7 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
 
   test("the manual's handler answers 503 whether the caller or its callee is full", async () => {
     const [caller, callee] = await two({ waitMs: 500 }, 2);
-    const example = examplesOf("docs/use/calls.md#load")
+    const example = examplesOf("orm/README.md#answering-under-overload")
       .join("")
       .replace(/^import .*/, "");
     const statusOf = compileFunction(`${example}; return statusOf;`, ["service", "NemconError"])(

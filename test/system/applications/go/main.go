@@ -1,6 +1,6 @@
 // This program keeps one account and takes part in nemcon's transactions over gRPC.
 // Its arguments are a port and the directory that holds its state.
-// The commands in examples/recipes/go-protos.md generate the package nemconv1.
+// The commands in examples/recipes/protos.md generate the package nemconv1.
 package main
 
 import (

@@ -249,10 +249,10 @@ describe("DROP COLUMN of a column that the guards compare", () => {
   });
 });
 
-test("the list of tables that docs/use/sqlite.md gives for schema tools lacks none", () => {
+test("the list of tables that examples/recipes/schema-tools.md gives for schema tools lacks none", () => {
   const at = (bench = new Bench(""));
   createTables(at.journal);
-  const page = readFileSync(new URL("../../../../../docs/use/sqlite.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../../examples/recipes/schema-tools.md", import.meta.url), "utf8");
   const tables = at.rows("SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE 'nemcon%'").flat();
   expect(page.match(/(?<=")nemcon_[a-z]+(?=",)/g)).toEqual(expect.arrayContaining(tables));
 });
