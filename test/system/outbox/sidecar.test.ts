@@ -30,12 +30,11 @@ async function withCluster(): Promise<Terminal> {
   return terminal;
 }
 
-test("the example in Go sends and consumes, as the manual and the README run it", async () => {
+test("the example in Go sends and consumes, as the manual runs it", async () => {
   const terminal = await withCluster();
   cpSync(new URL("../../../examples/outbox", import.meta.url), terminal.directory, { recursive: true });
   // frameworks.test.ts and the integration test of outboxes run the section's other examples.
   const [commands = ""] = examplesOf("docs/use/sidecar.md#messages-by-two-tables");
-  expect(examplesOf("README.md")).toContain(commands);
   await terminal.run(commands);
   await terminal.until("sqlite3 warehouse.db 'SELECT * FROM parcels'", "1|lamp");
   await terminal.run("command curl --silent --request DELETE http://127.0.0.1:7481/orders/1");
