@@ -49,6 +49,8 @@ export class Handover {
   private readonly checking = new Set<string>();
   /** By holder, when this replica last found that it would serve no better. */
   private readonly declined = new Map<string, number>();
+  /** By holder, when a replica last offered to take over. */
+  private readonly offered = new Map<string, number>();
   /** By holder, its last plea. */
   private readonly pleas = new Map<string, { readonly atMs: number; readonly lacks: readonly string[] }>();
   private readonly unsent: string[] = [];
@@ -69,9 +71,12 @@ export class Handover {
     return this.offers === null && nowMs() - this.ownSinceMs > VALID_LEASES * leaseMs;
   }
 
-  /** Whether it should leave the name of this holder to the replica for which it was released. */
+  /**
+   * Whether it should leave the name of this holder to the replica for which it was released. A holder that nobody has made an
+   * offer has released its name because it stops, and then any replica is better than none.
+   */
   hasDeclined(holder: string): boolean {
-    return this.declined.has(holder);
+    return this.declined.has(holder) && this.offered.has(holder);
   }
 
   /** What another holder has lately said that it lacks. A holder that lacks nothing is silent. */
@@ -91,19 +96,21 @@ export class Handover {
     const isOld = (atMs: number): boolean => nowMs - atMs > VALID_LEASES * leaseMs;
     if (own !== this.own) [this.own, this.ownSinceMs, this.offers, this.lacking] = [own, nowMs, null, []];
     if (this.offers !== null && isOld(this.offers.lastMs)) this.offers = null;
-    for (const [holder, atMs] of this.declined) if (isOld(atMs)) this.declined.delete(holder);
+    for (const times of [this.declined, this.offered])
+      for (const [holder, atMs] of times) if (isOld(atMs)) times.delete(holder);
     for (const [holder, { atMs }] of this.pleas) if (isOld(atMs)) this.pleas.delete(holder);
     for (const text of store.takeNotices()) {
       if (own !== null && this.lacking.length > 0 && noticeIn(text, own)?.kind === "offer")
         this.offers = { firstMs: this.offers?.firstMs ?? nowMs, lastMs: nowMs };
       for (const { holder } of others) {
         const notice = noticeIn(text, holder);
+        if (notice?.kind === "offer") this.offered.set(holder, nowMs);
         if (notice?.kind !== "plea") continue;
         this.pleas.set(holder, { atMs: nowMs, lacks: notice.lacks });
         this.checkFor(holder, () => this.answer(holder, notice));
       }
     }
-    if (own !== null && this.isDue) this.declined.set(own, nowMs);
+    if (own !== null && this.isDue) for (const times of [this.declined, this.offered]) times.set(own, nowMs);
     if (own !== null && nowMs - this.checkedMs >= leaseMs / CHECKS) {
       this.checkedMs = nowMs;
       this.checkFor(own, () => this.plead(own));

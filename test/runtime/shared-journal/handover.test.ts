@@ -49,9 +49,22 @@ test.each([
   expect(await isDueWithin(5)).toBe(moves);
   expect([holder.hasDeclined("secret"), standby.hasDeclined("secret"), holder.isUnrivalled]).toEqual([
     moves,
-    !moves,
+    false,
     !moves,
   ]);
+});
+
+test("a standby that would serve no better leaves a released name only to one that has made an offer", async () => {
+  const rival = pair({ holder: "a", standby: "" });
+  await rival.isDueWithin(0.2);
+  const { standby, isDueWithin, inboxes } = pair({ holder: "a", standby: "a" });
+  await isDueWithin(1);
+  expect(standby.hasDeclined("secret")).toBe(false);
+  inboxes.standby.push(...rival.inboxes.holder);
+  await isDueWithin(1);
+  expect(standby.hasDeclined("secret")).toBe(true);
+  await isDueWithin(1.5);
+  expect(standby.hasDeclined("secret")).toBe(false);
 });
 
 test.each([
@@ -101,10 +114,14 @@ test.each([
   { who: "holder", leases: 2.5 },
 ] as const)("a standby no longer declines $leases leases after the $who has recovered", async ({ who, leases }) => {
   const lacks = { holder: "a", standby: "a" };
-  const { holder, standby, isDueWithin } = pair(lacks);
+  const rival = pair({ holder: "a", standby: "" });
+  await rival.isDueWithin(0.2);
+  const { holder, standby, isDueWithin, inboxes } = pair(lacks);
   await isDueWithin(3);
   lacks[who] = "";
-  await isDueWithin(leases);
+  await isDueWithin(leases - 0.1);
+  inboxes.standby.push(...rival.inboxes.holder);
+  await isDueWithin(0.1);
   expect([standby.hasDeclined("secret"), holder.isUnrivalled]).toEqual([false, who === "holder"]);
 });
 
