@@ -12,6 +12,7 @@ import {
   startServer,
   type DatabaseServer,
 } from "../../support/database-servers.ts";
+import { pageOf } from "../../system/manual/page.ts";
 import { add, ADD, ExternalCluster } from "./cluster.ts";
 
 for (const kind of inSoak ? allServerKinds : serverKinds)
@@ -50,7 +51,12 @@ for (const kind of inSoak ? allServerKinds : serverKinds)
       async (state) => {
         const { cluster, bank, api } = await oneBank();
         const pay = (timeoutMs = 20_000) => cluster.client.submit({ key: "pay-1", branches: [add("a", 1)], timeoutMs });
-        const reset = (...flags: string[]) => nemcon(["operator", "reset", cluster.directory, ...flags]);
+        const command = pageOf("docs/use/testing.md#after-recreating-a-database")("operator reset");
+        const [, ...words] = command
+          .trim()
+          .split(" ")
+          .map((word) => (word === "data" ? cluster.directory : word));
+        const reset = (...flags: string[]) => nemcon([...words, ...flags]);
         expect((await pay()).kind).toBe("committed");
         await cluster.settled();
         if (state === "stopped") await cluster.stop("a");

@@ -113,3 +113,14 @@ test("keys, messages, locks and relays", async () => {
   // It is refused until the worker's hold has run out.
   await terminal.until(`${forget} && echo forgotten`, "forgotten");
 });
+
+test("a migration of an SQLite file runs through the operator's command", async () => {
+  const terminal = new Terminal();
+  await terminal.run('sqlite3 orders.db "CREATE TABLE orders (id INTEGER PRIMARY KEY)"');
+  await terminal.save(
+    '# manage.py\nimport sqlite3\nsqlite3.connect("orders.db").execute("ALTER TABLE orders ADD item")',
+  );
+  const command = pageOf("docs/use/sqlite.md#changing-a-schema")("operator migrate");
+  await terminal.run(command.replace("python ", "python3 "));
+  expect(await terminal.run("sqlite3 orders.db .schema")).toContain("item");
+});
