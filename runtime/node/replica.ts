@@ -124,6 +124,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
         address: () => this.host.address,
         open: (claimed) => this.open(claimed),
         whyNotNew: async () => role.whyNotNew?.(this.replica.heads) ?? null,
+        isHindered: () => this.lack !== null,
         jointMove,
         reach: role.reach(() => this.nodes[0], this.host.security),
         onLook: () => this.onLook(),

@@ -60,6 +60,8 @@ export interface ReplicaOptions {
   readonly open: (claimed: Claimed) => Promise<HeldNode>;
   /** Why no new journal may be made for the node, as a sentence; null: one may. */
   readonly whyNotNew: () => Promise<string | null>;
+  /** Whether it knows that it could not serve its node now. It then leaves a free name to others for a lease. Default: no. */
+  readonly isHindered?: () => boolean;
   /** Default: a local journal moves in by itself. */
   readonly jointMove?: JointMove | undefined;
   readonly reach: ReplicaReach;
@@ -395,7 +397,8 @@ export class Replica {
     if (head !== undefined && this.givenUp.get(head.name) === head.holder) return true;
     if (nowMs < settling.untilMs) return false;
     if (head === undefined || act === "oust") return rest === null || nowMs >= rest.untilMs;
-    const isForAnother = rest !== null || (head.state === "released" && this.handover.hasDeclined(head.holder));
+    const hasDeclined = head.state === "released" && this.handover.hasDeclined(head.holder);
+    const isForAnother = rest !== null || hasDeclined || this.options.isHindered?.() === true;
     return !isForAnother || head.freeMs >= this.options.leaseMs;
   }
 

@@ -175,6 +175,30 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     await group.commit(second.address, "beside", "orders");
   });
 
+  test("stays unready, and leaves the name to a sound standby, when the holder of a database that it lacks stops", async () => {
+    const { postgres, group, serve, journal } = await setUp();
+    const [first, second] = [
+      await group.add("first", ...serve, ...journal),
+      await group.add("second", ...serve, ...journal),
+    ];
+    const wrong = await group.add(
+      "wrong",
+      ...serve.slice(0, 2),
+      `stock=${postgres.urlOf("stock", "mistyped")}`,
+      ...journal,
+    );
+    await first.start();
+    await second.start();
+    void wrong.start();
+    const holderNamed = ({ address }: ReplicaProcess) =>
+      group.until("the log says why", () => wrong.stderr.includes(`can't serve stock as the one at ${address}`));
+    await holderNamed(first);
+    await first.kill("SIGTERM");
+    await holderNamed(second);
+    await group.commit(second.address, "after", "stock");
+    expect([await readinessOf(wrong), wrong.stderr.includes("hands stock over")]).toEqual([503, false]);
+  });
+
   test("is not ready while it lacks its acceptors, unless the running one lacks them too", async () => {
     const { group, serve, journal } = await setUp();
     const acceptor = await group.add("a1", "acceptor", "--node", "a1");
