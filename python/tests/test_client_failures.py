@@ -159,6 +159,12 @@ def test_a_run_that_is_cut_off_names_the_earlier_conflict(last: dict[str, str]) 
     assert str(ended.value) == f"{last['reason']}: Too late. {cause}"
 
 
+def test_a_begin_that_is_cut_off_does_not_hide_why_the_coordinator_is_unreachable() -> None:
+    url = failing("begin", {"reason": "COORDINATOR_UNREACHABLE", "retryable": True}, {"reason": "DEADLINE_EXCEEDED"})
+    with pytest.raises(NemconError, match="COORDINATOR_UNREACHABLE"):
+        transact(str, url=url, timeout_s=NEVER_S)
+
+
 def test_a_begin_that_is_cut_off_does_not_hide_a_held_key() -> None:
     url = failing("begin", {**OVERLOADED, "abortReason": "KEY_IN_PROGRESS"}, {"reason": "DEADLINE_EXCEEDED"})
     with pytest.raises(NemconError, match="KEY_IN_PROGRESS"):

@@ -11,17 +11,18 @@ class FailedRuns:
     def __init__(self) -> None:
         self._count = 0
         self._conflict: NemconError | None = None
-        self._held_key: NemconError | None = None
+        self._obstacle: NemconError | None = None
 
     def note(self, ending: Exception | None, has_begun: bool) -> None:
-        """Raises the previous begin's KEY_IN_PROGRESS if the time was too short for another answer."""
+        """Raises the previous begin's error, which has the cause, if the time was too short for another answer."""
         if has_begun:
             self._count += 1
         if not isinstance(ending, NemconError):
             return
-        if not has_begun and ending.reason == "DEADLINE_EXCEEDED" and self._held_key is not None:
-            raise self._held_key from None
-        self._held_key = ending if ending.reason == "KEY_IN_PROGRESS" else None
+        if not has_begun and ending.reason == "DEADLINE_EXCEEDED" and self._obstacle is not None:
+            raise self._obstacle from None
+        is_unreachable = ending.reason == "COORDINATOR_UNREACHABLE" and not has_begun
+        self._obstacle = ending if is_unreachable or ending.reason == "KEY_IN_PROGRESS" else None
         if ending.reason == "CONFLICT":
             self._conflict = ending
 
