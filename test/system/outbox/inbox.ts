@@ -6,7 +6,7 @@ import { onTestFinished } from "vitest";
 
 export const consumer = fileURLToPath(new URL("consumer.ts", import.meta.url));
 
-export function createInbox(file: string) {
+export function createInbox(file: string): { database: Database.Database; effectsOf: (source: string) => unknown[][] } {
   const database = new Database(file, { timeout: 60_000 });
   onTestFinished(() => void database.close());
   database.exec(`PRAGMA journal_mode = WAL; CREATE TABLE inbox (id PRIMARY KEY); CREATE TABLE effect (source, key, n);
