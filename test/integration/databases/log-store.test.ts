@@ -139,10 +139,18 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     expect(await Promise.all(rows)).toEqual([true, false]);
   });
 
-  test("rows of one turn keep their bodies", async () => {
-    const { store, beat } = await neighbours();
-    await Promise.all(beat(2, { body: Buffer.of(7) }));
-    expect(await store.read("b", 2)).toMatchObject([{ body: Buffer.of(7) }]);
+  test.each([
+    [16_384, "1"],
+    [16_385, "2"],
+  ])("rows of %i bytes keep their bodies, are fenced one by one, and take %s transactions", async (bytes, count) => {
+    const { store, cluster, beat } = await neighbours();
+    const body = Buffer.from(Array.from({ length: bytes }, (_, at) => at));
+    await store.append("a", rowOf(2, { holder: "rival" }), "a");
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    expect(await Promise.all(beat(2, { body })).finally(() => vi.useRealTimers())).toEqual([false, true, true]);
+    expect(await store.read("b", 2)).toMatchObject([{ body }]);
+    const rows = `nemcon.log WHERE cluster = '${cluster}' AND sequence = 2 AND name <> 'a'`;
+    expect(await sql(`SELECT count(DISTINCT xmin::text) FROM ${rows}`)).toEqual([count]);
   });
 
   // The session that has rested longest carries the heartbeats of all.
