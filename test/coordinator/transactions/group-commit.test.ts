@@ -59,3 +59,14 @@ test("a lock wait ends the group, and after those of ten transactions no commit 
   groups.close();
   expect(await Promise.race([last, ended().then(() => "unanswered")])).toBe("unanswered");
 });
+
+test("after three groups of one member no commit waits for five seconds, and a group of two begins the count anew", async () => {
+  const { waitOf } = await afterCommits(1);
+  const single = async () => (await ended(waitOf(300)))[0];
+  expect([await single(), await single(), await ended(waitOf(300), waitOf(300))]).toEqual([30, 30, [30, 30]]);
+  expect([await single(), await single(), await single(), await single()]).toEqual([30, 30, 30, 0]);
+  for (let passedMs = 30; passedMs < 4_999; passedMs += 1) await waitOf(0).then(() => vi.advanceTimersByTime(1));
+  expect(await waitOf(300)).toBe(0);
+  vi.advanceTimersByTime(1);
+  expect(await single()).toBe(30);
+});
