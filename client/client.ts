@@ -514,7 +514,10 @@ export class ConnectedClient {
       isKeyed: key !== "",
       isSpare,
       onTicket: (participant: string, ticket: string) => warnOfSharedRerun(participant, ticket, shared),
-      tickets: (answer.tickets ?? []).map((ticket, at) => ({ participant: invited[at] ?? "", ticket })),
+      tickets: (answer.tickets ?? []).map((ticket, at) => {
+        const participant = invited[at] ?? "";
+        return { participant, ticket, awaitsClosing: answer.awaitingClosing?.includes(participant) === true };
+      }),
     };
     const { used, began } = answer;
     const before = used === null ? null : outcomeOf(used, read);

@@ -7,6 +7,8 @@ import type { Deadline } from "./deadline.ts";
 export interface BroughtTicket {
   readonly participant: string;
   readonly ticket: string;
+  /** Whether its participant can wait for a part whose PREPARE is under way. */
+  readonly awaitsClosing?: boolean;
 }
 
 export interface CheckedRequest {

@@ -172,7 +172,7 @@ export class LocalTransactions implements TransactionService {
     const hint = this.options.isBesideParticipants?.() === true && { isBesideParticipants: true };
     if (opened.kind === "key")
       return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: outcomeIn(opened), ...hint };
-    const { id: transaction, idleMs: idleTimeoutMs, began, tickets } = opened;
+    const { id: transaction, idleMs: idleTimeoutMs, began, tickets, awaitingClosing = [] } = opened;
     const begun = {
       transaction,
       protocol: opened.protocol,
@@ -183,7 +183,8 @@ export class LocalTransactions implements TransactionService {
       ...hint,
     };
     if (tickets === null) return begun;
-    return "kind" in tickets ? { ...begun, used: outcomeIn(tickets) } : { ...begun, tickets };
+    if ("kind" in tickets) return { ...begun, used: outcomeIn(tickets) };
+    return { ...begun, tickets, ...(awaitingClosing.length > 0 && { awaitingClosing }) };
   }
 
   async execute(caller: Caller, request: ExecuteRequest): Promise<Executed> {

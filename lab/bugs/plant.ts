@@ -7,6 +7,7 @@ import { bugsBeside } from "./beside.ts";
 import type { Bug } from "./bug.ts";
 import { byHandBugs } from "./by-hand.ts";
 import { withMachines, wrapped } from "./machines.ts";
+import { overlapBugs } from "./overlaps.ts";
 import { paxosBugs } from "./paxos-commit.ts";
 import { tableBugs } from "./tables.ts";
 import { threePhaseBugs } from "./three-phase.ts";
@@ -25,6 +26,7 @@ export const bugs: readonly Bug[] = [
   ...bugsBeside,
   ...tableBugs,
   ...ticketBugs,
+  ...overlapBugs,
   ...convoyBugs,
   ...unforcedVoteBugs,
 ];

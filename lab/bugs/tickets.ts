@@ -1,6 +1,6 @@
 /** Planted bugs of tickets: each one lets a fault of a service (lab/simulate/actors/services.ts) do harm. */
 
-import type { PartState } from "../../participant/resources/external/tickets.ts";
+import type { PartState } from "../../participant/resources/external/part-states.ts";
 import type { Decision } from "../../protocols/index.ts";
 import { SimulatedTickets } from "../simulate/world/tickets.ts";
 import type { Bug } from "./bug.ts";
@@ -59,6 +59,13 @@ export const ticketBugs: readonly Bug[] = [
     what: "the commit of a part does not use its ticket up, so a repeated request joins again",
     ports: { tickets: KeptAfterCommit },
     seenBy: ["whole work"],
+  },
+  {
+    ...ofTickets,
+    name: "closing-not-awaited",
+    what: "the requests to prepare do not say that a part is closing, so its participant votes no",
+    ports: { changeTickets: (tickets) => void (tickets.noteClosing = () => undefined) },
+    seenBy: ["abort validity"],
   },
   {
     ...ofTickets,

@@ -17,7 +17,7 @@ import { resource, tombstone } from "../branch.ts";
 import type { Env, Send } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
-import type { NoStateReason, Decision, NodeId } from "../transaction.ts";
+import type { AbortReason, NoStateReason, Decision, NodeId } from "../transaction.ts";
 import type { ParticipantStep, State } from "./participant-state.ts";
 
 type Answer = (Message & { kind: "decision-reply" })["answer"];
@@ -122,4 +122,13 @@ export function onPeerReply(state: State, from: NodeId, answer: Answer): Decisio
 
 function reply(to: NodeId, answer: Answer): Send {
   return { to, body: { kind: "decision-reply", answer } };
+}
+
+/** Aborts a branch, with a tombstone that can answer its peers. */
+export function undo(env: Env, state: State, reason: AbortReason, detail: string, force: boolean): ParticipantStep {
+  return {
+    state: null,
+    closed: { outcome: tombstone(reason, detail, participantsForTombstone(env, state)), force },
+    effects: [resource({ act: "abort" })],
+  };
 }

@@ -1,8 +1,9 @@
 /** A participant's state, and functions and texts that its files share. */
 
+import { backoff } from "../backoff.ts";
 import { resource, tombstone } from "../branch.ts";
 import { heuristicView, type HeuristicBranch } from "../heuristic-branch.ts";
-import type { Effect, ReplyId, Send, Step, View } from "../machine.ts";
+import type { Effect, ReplyId, Send, Step, Times, TimerStep, View } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { ParticipantRecord } from "../record.ts";
 import { sharedFor } from "../shared.ts";
@@ -95,3 +96,7 @@ export function view(state: State): View {
     ...heuristicView(state),
   };
 }
+
+export const whileInDoubt = sharedFor(({ decisionMs, retryCapMs }: Times): readonly TimerStep[] => [
+  { set: "decision", ...backoff(decisionMs, retryCapMs, 0) },
+]);

@@ -5,7 +5,7 @@
  * parameters. A value's tag is 0 NULL, 1 INTEGER or 2 REAL (8 bytes, little-endian), 3 TEXT or 4 BLOB. Version 5 adds 5
  * decimal, 6 timestamp, 7 JSON, 8 array and, within arrays, 9 boolean. Its notes follow the operations or results
  * (`runtime/values/notes.ts`): version 4 skips them, and they are no part of a request's hash. Version 6 adds the
- * heading of a convoy with keys, which is never stored.
+ * heading of a convoy with keys, and version 8 the heading `closing` and a ticket's act `await`. None of them is stored.
  */
 
 import { numbered, Reader, UnreadableBytes, Writer } from "../packing/index.ts";
@@ -28,7 +28,8 @@ import {
 /**
  * The version of the encoding that every node reads, as messages of the public API name it. Packing 5 adds the notes,
  * which a reader of 4 skips, and the tags of `typedTags` and of tickets, for which it refuses the work. Packing 6 adds
- * `KEYED_CONVOY`, and packing 7 the note of a native statement (docs/internals/formats.md).
+ * `KEYED_CONVOY`, packing 7 the note of a native statement, and packing 8 what only a participant gets that has said that it
+ * awaits closing parts (docs/internals/formats.md).
  */
 export const PACKING = 4;
 
@@ -96,7 +97,7 @@ function readParameter(from: Reader, depth = 0): ParameterValue {
 const out = new Writer(4096);
 
 /** The first byte of a branch's work. */
-const headings = { none: 0, key: 1, value: 2, recall: 3, convoy: 5 } as const;
+const headings = { none: 0, key: 1, value: 2, recall: 3, convoy: 5, closing: 7 } as const;
 /** The first byte where the work's caller is known: its name follows, and then the work as it is without one. */
 const CALLER = 4;
 /** In place of a convoy's first byte where its members have keys. Releases up to 0.8.0 refuse it, and the members run alone. */
@@ -116,7 +117,7 @@ const operations = {
   ticket: 9,
 } as const;
 
-const ticketActs = numbered<TicketOperation["act"]>({ give: 1, release: 2, fail: 3 });
+const ticketActs = numbered<TicketOperation["act"]>({ give: 1, release: 2, fail: 3, await: 4 });
 
 const fates = { again: 1, done: 2, failed: 3 } as const;
 
@@ -158,6 +159,7 @@ export function packHeading(heading: WorkHeading): Buffer {
   out.byte(heading.kind === "convoy" && heading.keys !== undefined ? KEYED_CONVOY : headings[heading.kind]);
   switch (heading.kind) {
     case "none":
+    case "closing":
       break;
     case "key":
       out.text(heading.caller).text(heading.key).bytes(heading.payload);
@@ -191,6 +193,10 @@ export function withCaller(caller: string, work: Uint8Array): Uint8Array {
 /** Whether packed work has a heading, or a caller. */
 export function hasHeading(work: Uint8Array): boolean {
   return work[0] !== headings.none;
+}
+
+export function isClosingWork(work: Uint8Array): boolean {
+  return work[0] === headings.closing;
 }
 
 function writeOperation(operation: BranchOperation): void {
@@ -318,6 +324,8 @@ function readHeading(from: Reader): WorkHeading {
       return { kind: "value", value: from.text() };
     case headings.recall:
       return { kind: "recall", caller: from.text(), key: from.text() };
+    case headings.closing:
+      return { kind: "closing" };
     case headings.convoy:
       return { kind: "convoy", counts: from.list(() => from.varint()) };
     case KEYED_CONVOY: {

@@ -135,13 +135,16 @@ export interface TicketOperation {
   readonly kind: "ticket";
   /**
    * give: a service will join with it. release: its holder has worked through nemcon, so it need not join in SQL.
-   * fail: the call that carried it has failed, and the transaction aborts.
+   * fail: the call that carried it has failed, and the transaction aborts. await: its service may have answered while its
+   * PREPARE was under way, and the answer to this operation waits for that PREPARE.
    */
-  readonly act: "give" | "release" | "fail";
+  readonly act: "give" | "release" | "fail" | "await";
   /** The ticket's SHA-256, in hex: participants never see a ticket. Empty in what callers send. */
   readonly hash: string;
   /** How the call has failed, for people. */
   readonly failure: string;
+  /** In a caller's request for a ticket: an earlier ticket, whose part must no longer be closing. No participant gets it. */
+  readonly afterClosing?: string;
 }
 
 /** An operation on nemcon's own tables in the participant's database (participant/tables). */
@@ -178,6 +181,8 @@ export type WorkHeading =
   | { readonly kind: "value"; readonly value: string }
   /** What the transaction with this key did here, if there was one. */
   | ({ readonly kind: "recall" } & TransactionKey)
+  /** To wait, before the vote, for parts whose PREPARE is under way. Such work has no operations. */
+  | { readonly kind: "closing" }
   /** To run several transactions as one (coordinator/convoys/convoys.ts): `counts` says how many operations are each one's. */
   | {
       readonly kind: "convoy";

@@ -47,7 +47,8 @@ export function transactionHandlers(
     coordinator: {
       Begin: answered(async ({ since, ...request }, call) => {
         const { used, ...begun } = await service.begin(callerOf(call), { ...request, since: Number(since) });
-        return { ...begun, tickets: [...(begun.tickets ?? [])], used: used && outcomeMessage(used) };
+        const [tickets, awaitingClosing] = [[...(begun.tickets ?? [])], [...(begun.awaitingClosing ?? [])]];
+        return { ...begun, tickets, awaitingClosing, used: used && outcomeMessage(used) };
       }),
       Commit: answered(async (request, call) => {
         const answer = await service.commit(callerOf(call), request);

@@ -138,7 +138,9 @@ export function operationToProto(operation: BranchOperation): proto.Operation {
       return { fence };
     }
     case "ticket":
-      return { ticket: { failed: operation.failure } };
+      return {
+        ticket: { failed: operation.failure, ...(operation.afterClosing && { afterClosing: operation.afterClosing }) },
+      };
     default:
       return operation satisfies never;
   }
@@ -201,7 +203,7 @@ function operationFromProto(operation: proto.Operation__Output): BranchOperation
   if (forget) return { kind: "forget", ...forget };
   if (lease) return { kind: "lease", ...lease, keepMs: Number(lease.keepMs), token: Number(lease.token) };
   if (fence) return { kind: "fence", ...fence, token: Number(fence.token) };
-  return ticket ? ticketOperation(ticket.failed) : null;
+  return ticket ? ticketOperation(ticket.failed, ticket.afterClosing) : null;
 }
 
 /** @throws NemconError INVALID_REQUEST */

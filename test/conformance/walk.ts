@@ -126,7 +126,8 @@ export function kindOf(input: Input): string {
       return `timeout ${input.timer}`;
     case "resource": {
       const { result } = input;
-      const variant = "vote" in result ? result.vote : "outcome" in result ? result.outcome : result.ok;
+      const variant =
+        "vote" in result ? result.vote : "outcome" in result ? result.outcome : "ok" in result && result.ok;
       return `resource ${result.kind} ${variant}`;
     }
     default:

@@ -6,6 +6,8 @@
  * - dies: it ends half way.
  * - repeated: a proxy sends the request once more, at any time up to long after the commit.
  *
+ * A sound service may also answer while its PREPARE is under way, where its participant waits for that (protocols §A.23).
+ *
  * A caller that notices the first two reports the call as failed. One that does not, as after an answer that was sent too
  * early, asks for the commit.
  */
@@ -17,9 +19,9 @@ import { NemconError } from "../../../runtime/errors/index.ts";
 import {
   hashOfTicket,
   packWork,
+  ticketOperation,
   ticketsIn,
   type BranchOperation,
-  type TicketOperation,
 } from "../../../runtime/values/index.ts";
 import { asStatement, statementsOf, type Invitation } from "../world/work.ts";
 import type { ParticipantHost } from "../world/hosts.ts";
@@ -46,6 +48,8 @@ type HalfWay = () => Promise<boolean>;
 /** The longest time that a request or a statement of a service takes, in milliseconds. */
 const LATENCY_MS = 4;
 const LOCK_RETRY_MS = 10;
+/** The share of sound calls that are answered early, and the longest time that their PREPARE takes, in milliseconds. */
+const [EARLY_SHARE, CLOSING_MS] = [0.4, 30];
 const DONE = { kind: "done", result: new Uint8Array(0) } as const;
 const [CALLER, SERVICE] = [senderNamed(""), senderNamed("service")];
 const goOn: HalfWay = () => Promise.resolve(true);
@@ -56,6 +60,8 @@ export class Services {
   private paused = 0;
   /** The unused tickets that came with each transaction's begin, by participant. */
   private readonly brought = new WeakMap<Dialogue, Map<NodeId | undefined, string[]>>();
+  /** The ticket of each transaction's latest early answer. */
+  private readonly early = new WeakMap<Dialogue, string>();
 
   constructor(world: ServicesWorld) {
     this.world = world;
@@ -88,13 +94,14 @@ export class Services {
     const ask = (what: string, send: SendRequest) => dialogue.request(participant, what, send);
     let ticket = this.brought.get(dialogue)?.get(participant)?.shift();
     if (ticket === undefined) {
-      const given = await ask("a ticket", executing(CALLER, dialogue, participant, aboutTicket("give", "")));
+      const request = ticketOperation("", this.early.get(dialogue));
+      const given = await ask("a ticket", executing(CALLER, dialogue, participant, request));
       if (given === null) return false;
       [ticket = ""] = ticketsIn(given);
     }
     if (await this.call({ dialogue, participant, invitation, ticket })) return true;
     this.excuse(dialogue);
-    await ask("a failed call", executing(CALLER, dialogue, participant, aboutTicket("fail", "it failed.")));
+    await ask("a failed call", executing(CALLER, dialogue, participant, ticketOperation("it failed.")));
     return false;
   }
 
@@ -124,7 +131,8 @@ export class Services {
     return isDone;
   }
 
-  private async joinInDatabase({ participant, invitation, ticket }: Call, halfWay: HalfWay): Promise<boolean> {
+  private async joinInDatabase(call: Call, halfWay: HalfWay): Promise<boolean> {
+    const { participant, invitation, ticket } = call;
     const tickets = this.world.participant(participant).database?.tickets;
     const id = tickets?.join(hashOfTicket(ticket)) ?? null;
     if (tickets === undefined || id === null) return false;
@@ -140,7 +148,24 @@ export class Services {
     const hasWorked = (await run(first)) && (await halfWay()) && (await run(second));
     await this.travel();
     if (!hasWorked) tickets.rollBack(id);
-    return hasWorked && tickets.prepare(id);
+    if (!hasWorked || !this.answersEarly(call)) return hasWorked && tickets.prepare(id);
+    void this.pause(this.world.random.next() * CLOSING_MS).then(
+      () => tickets.prepare(id) || this.excuse(call.dialogue),
+    );
+    return true;
+  }
+
+  /** If so, the caller's next tickets and its commit wait for the part. */
+  private answersEarly({ dialogue, participant, invitation, ticket }: Call): boolean {
+    if (invitation.fault !== "none" || this.world.random.next() >= EARLY_SHARE) return false;
+    const { coordinator } = dialogue.at;
+    const session = coordinator.sessions.get(dialogue.id);
+    const { tickets } = coordinator.interactive;
+    // The last work begins its commit without a request, which could say that a part is closing.
+    if (session?.initiator !== null || !tickets.awaitingClosing(session).has(participant)) return false;
+    tickets.noteClosing(session);
+    this.early.set(dialogue, ticket);
+    return true;
   }
 
   private async joinAtCoordinator(call: Call, halfWay: HalfWay): Promise<boolean> {
@@ -189,10 +214,6 @@ export class Services {
 /** A caller that waits without a time limit. */
 export function senderNamed(identity: string): Sender {
   return { identity, askedBy: null, nodes: [], leftMs: Number.POSITIVE_INFINITY };
-}
-
-function aboutTicket(act: TicketOperation["act"], failure: string): TicketOperation {
-  return { kind: "ticket", act, hash: "", failure };
 }
 
 function executing(

@@ -15,7 +15,8 @@
 
 import { transactionOf } from "../../../participant/resources/external/parts.ts";
 import type { BranchFailure } from "../../../participant/resources/external/resource.ts";
-import type { PartState, WatchedPart } from "../../../participant/resources/external/tickets.ts";
+import type { PartState } from "../../../participant/resources/external/part-states.ts";
+import type { WatchedPart } from "../../../participant/resources/external/tickets.ts";
 import type { Decision, ResourceRequest, TransactionId } from "../../../protocols/index.ts";
 import type { ResourceAnswer } from "../../../runtime/engine/index.ts";
 import type { FakeResource } from "./resource.ts";

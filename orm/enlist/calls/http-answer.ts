@@ -5,8 +5,8 @@
 
 import { AsyncResource } from "node:async_hooks";
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { FailedCall, FAILURE_HEADER } from "../../../runtime/values/index.ts";
-import { isFailedCall } from "./ports.ts";
+import { FailedCall, FAILURE_HEADER, PART_HEADER } from "../../../runtime/values/index.ts";
+import { isFailedCall, type OnHead } from "./ports.ts";
 
 type RequestEvent = [name: string | symbol, ...values: unknown[]];
 
@@ -17,6 +17,7 @@ export class HttpAnswer {
   private readonly request: ClientRequest;
   private readonly call: string;
   private readonly emit: (...event: RequestEvent) => boolean;
+  onHead: OnHead | undefined;
   private state: "unwatched" | "waiting" | "failing" = "unwatched";
   private readonly held: RequestEvent[] = [];
 
@@ -46,6 +47,7 @@ export class HttpAnswer {
     if (name === "error" || name === "close") return this.fail(FailedCall.unanswered(this.call, value));
     if (name !== "response" && name !== "upgrade") return;
     const { statusCode = 0, headers } = value as IncomingMessage;
+    this.onHead?.(headers[PART_HEADER.toLowerCase()]);
     const failure = headers[FAILURE_HEADER.toLowerCase()];
     if (isFailedCall(statusCode, failure)) return this.fail(FailedCall.answered(this.call, statusCode, failure));
     this.state = "unwatched";

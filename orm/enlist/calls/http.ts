@@ -10,7 +10,7 @@ import { CALL_HEADER, describeCall, TICKET_HEADER } from "../../../runtime/value
 import { warnOfBatch } from "./batches.ts";
 import { digestOf, type CallContent } from "./content.ts";
 import { HttpAnswer } from "./http-answer.ts";
-import type { Callee, CurrentCallees } from "./ports.ts";
+import type { Callee, CurrentCallees, OnHead } from "./ports.ts";
 
 type Method = (...given: unknown[]) => unknown;
 type AddRequest = (this: Agent, request: ClientRequest, options: RequestOptions, ...rest: unknown[]) => void;
@@ -54,14 +54,15 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   const start = (release: () => void, body: HeldBody): void => {
     if (request.destroyed || callee.isInvited(request.getHeader(TICKET_HEADER))) return release();
     warnOfBatch(url, body.chunks[0]);
-    const send = (ticket: string | null, progress?: string): Promise<number> => {
+    const send = (ticket: string | null, progress?: string, onHead?: OnHead): Promise<number> => {
+      answer.onHead = onHead;
       if (ticket === null) request.removeHeader(TICKET_HEADER);
       else request.setHeader(TICKET_HEADER, ticket);
       if (progress !== undefined) request.setHeader(CALL_HEADER, progress);
       release();
       return answer.succeeded;
     };
-    answer.follow(callee.call(send, call, () => contentOf(request, url, body)));
+    answer.follow(callee.call(send, call, () => contentOf(request, url, body), true));
   };
   if (!request.headersSent) return holdOutput(request, start);
   if (callee.isInvited(request.getHeader(TICKET_HEADER))) return;

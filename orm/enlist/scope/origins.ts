@@ -6,6 +6,8 @@ import type { ScopeTransaction, TransactionScope } from "../core/scope-ports.ts"
 
 export interface ScopeOrigin extends Pick<TransactionScope, "ticket" | "transactionId" | "timeout"> {
   readonly progress: CallProgress | TransactAdmission;
+  /** What the request's caller has said of its part. */
+  readonly part?: CallProgress["part"];
   /** null: the scope has to join it with its ticket. */
   readonly transaction: ScopeTransaction | null;
   /** @param appliedAtHome waits until the database of the scope's first pool has the decision, and returns that */
@@ -14,11 +16,13 @@ export interface ScopeOrigin extends Pick<TransactionScope, "ticket" | "transact
 
 /** @param call the request's header Nemcon-Call */
 export function ticketOrigin(ticket: string, call?: unknown): ScopeOrigin {
+  const progress = progressIn(call);
   return {
     ticket,
     transactionId: checkTicket(ticket),
     timeout: {},
-    progress: progressIn(call),
+    progress,
+    part: progress.part,
     transaction: null,
     hasCommitted: (appliedAtHome) => appliedAtHome(),
   };

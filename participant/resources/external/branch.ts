@@ -21,6 +21,8 @@ export type ExternalOperation = DefinedStatement | CallOperation | TicketOperati
 /** A call with the operations that are meant for the database. */
 export interface DatabaseCall extends ResourceCall {
   readonly operations: readonly ExternalOperation[];
+  /** For a prepare: a part's PREPARE may still be under way, so the vote waits for it. */
+  readonly isClosing?: true;
   /** For a convoy: how many of the operations are each member's. */
   readonly convoy?: readonly number[] | undefined;
   /** How many changes to nemcon's own tables the branch has before this call, and with it. */

@@ -12,6 +12,7 @@ type Row = readonly [protocol: ProtocolName, crashes: number, changes: Partial<M
 const short: readonly Row[] = [
   ["2pc", 2, { participants: 1 }],
   ["2pc", 2, { participants: 1, oneShot: false }],
+  ["2pc-presumed-nothing", 1, { participants: 1, oneShot: false }],
   ["3pc", 1, { participants: 1 }],
   ["paxos-commit", 1, { participants: 1, acceptors: 1 }],
   ["2pc", 1, { votes: ["read-only", "last"] }],
@@ -21,7 +22,7 @@ const short: readonly Row[] = [
 const long: readonly Row[] = [
   ["2pc", 1, { participants: 2, votes: ["yes", "last"] }],
   ["2pc", 2, { votes: ["yes"] }],
-  ["2pc", 1, { votes: ["yes"], oneShot: false }],
+  ["2pc", 1, { votes: ["yes", "no"], oneShot: false }],
 ];
 
 test.each([...short, ...(inSoak ? long : [])])(

@@ -274,7 +274,7 @@ export class Group {
     }
   }
 
-  private resource(site: Site, act: "work" | "prepare" | "commit" | "abort" | "adopt"): void {
+  private resource(site: Site, act: string): void {
     const none = new Uint8Array(0);
     if (act === "work")
       this.input(site.name, { kind: "resource", result: { kind: "worked", item: 1, ok: true, result: none } });

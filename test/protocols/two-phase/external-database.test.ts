@@ -107,3 +107,40 @@ test.each<[string, readonly LogRecord[], typeof external]>([
 ])("a branch does not count as found, and repeats its YES, if %s", (_, records, known) => {
   expect(restored(records, [prepare(token, 1)], known)).toBe("yes→C ⇒ in-doubt");
 });
+
+describe("a record that is forced during the look", () => {
+  const result = Uint8Array.of(7);
+  const looked = (failure: { reason: "NOT_JOINED"; detail: string } | null) => resource({ kind: "looked", failure });
+
+  function ahead(inputs: readonly Input[], machine = participant) {
+    let step = machine.stepWithoutState(external, id, fresh, item(1, null));
+    const vote = resource({ kind: "prepared", vote: "yes", redo: work, result, awaitsLook: true });
+    for (const input of [worked(1), prepare(token, 1), vote, ...inputs])
+      step = machine.step(external, step.state, input);
+    return step;
+  }
+
+  test("is that of a found branch, and no vote", () => {
+    expect(ahead([]).records).toEqual(found.map((record) => ({ record, force: true })));
+    expect(line(participant, ahead([]))).toMatch(/, resource look ⇒ preparing$/);
+    expect(line(participant, ahead([prepare(token, 1)]))).toBe("ignored late-prepare");
+  });
+
+  test("is followed by YES with the branch's result, which it repeats", () => {
+    const yes = [{ to: "C", body: { kind: "vote", vote: "yes", result } }];
+    expect(line(participant, ahead([looked(null)]))).toBe("yes→C, timer decision ⇒ in-doubt");
+    expect([ahead([looked(null)]).sends, ahead([looked(null), prepare(token, 1)]).sends]).toEqual([yes, yes]);
+    expect(line(participant, ahead([looked(null), looked(null)]))).toBe("ignored late-resource-result");
+  });
+
+  test("is followed by NO and a rollback if the look fails", () => {
+    const failure = { reason: "NOT_JOINED", detail: "why" } as const;
+    expect(line(participant, ahead([looked(failure)]))).toBe("end(aborted), no→C, resource abort ⇒ forgotten");
+    expect(ahead([looked(failure)]).sends).toEqual([{ to: "C", body: { kind: "vote", vote: "no", ...failure } }]);
+  });
+
+  test("does not outlive the acknowledgement of an abort under presumed nothing", () => {
+    const machine = machinesOf("2pc-presumed-nothing").participant;
+    expect(ahead([abort], machine).closed?.force).toBe(true);
+  });
+});

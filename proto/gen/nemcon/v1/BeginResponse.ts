@@ -13,6 +13,7 @@ export interface BeginResponse {
   'keyAt'?: (string);
   'tickets'?: (string)[];
   'isBesideParticipants'?: (boolean);
+  'awaitingClosing'?: (string)[];
 }
 
 export interface BeginResponse__Output {
@@ -24,4 +25,5 @@ export interface BeginResponse__Output {
   'keyAt': (string);
   'tickets': (string)[];
   'isBesideParticipants': (boolean);
+  'awaitingClosing': (string)[];
 }

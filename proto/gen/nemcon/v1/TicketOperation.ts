@@ -4,8 +4,10 @@
 
 export interface TicketOperation {
   'failed'?: (string);
+  'afterClosing'?: (string);
 }
 
 export interface TicketOperation__Output {
   'failed': (string);
+  'afterClosing': (string);
 }

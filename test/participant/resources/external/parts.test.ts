@@ -3,7 +3,8 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import type { ExternalOperation } from "../../../../participant/resources/external/branch.ts";
 import { overtakenBy, type BranchFailure } from "../../../../participant/resources/external/resource.ts";
-import { WithTickets, type PartState, type WatchedPart } from "../../../../participant/resources/external/tickets.ts";
+import type { PartState } from "../../../../participant/resources/external/part-states.ts";
+import { WithTickets, type WatchedPart } from "../../../../participant/resources/external/tickets.ts";
 import { Refusal } from "../../../../participant/sql/refusal.ts";
 import type { Decision, ResourceRequest } from "../../../../protocols/index.ts";
 import { systemScheduler } from "../../../../runtime/node/system.ts";

@@ -3,7 +3,8 @@
 import { expect, test } from "vitest";
 import type { ExternalOperation } from "../../../../participant/resources/external/branch.ts";
 import { partId } from "../../../../participant/resources/external/parts.ts";
-import { WithTickets, type PartState } from "../../../../participant/resources/external/tickets.ts";
+import type { PartState } from "../../../../participant/resources/external/part-states.ts";
+import { WithTickets } from "../../../../participant/resources/external/tickets.ts";
 import type { ResourceRequest } from "../../../../protocols/index.ts";
 import { accidentIn, packResults } from "../../../../runtime/values/index.ts";
 

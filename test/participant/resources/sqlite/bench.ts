@@ -319,7 +319,7 @@ export function redoOf(answer: ResourceAnswer): Uint8Array {
 
 /** yes, read-only, ok, blocked, or the reason of a no. */
 export function voteOf(answer: ResourceAnswer): string {
-  if (answer.kind === "blocked" || answer.kind === "later") return answer.kind;
+  if (answer.kind === "blocked" || answer.kind === "later" || answer.kind === "looked") return answer.kind;
   if ("reason" in answer) return answer.reason;
   return answer.kind === "prepared" ? answer.vote : answer.kind === "worked" ? "ok" : answer.outcome;
 }

@@ -1,0 +1,53 @@
+/** A pool's PREPAREs whose answers nobody waits for: a caller's beside its commit, a callee's beside its response (protocols §A.23). */
+
+import type { OtherParts } from "../../../other-parts.ts";
+import { warnOnce } from "../../../warnings.ts";
+import { isOutage, markOutage } from "../../core/outage.ts";
+import type { TransactionScope } from "../../core/scope-ports.ts";
+import type { EndOfTransaction } from "./catalog.ts";
+import type { SecondCall } from "./second-call.ts";
+
+export interface EndingPart {
+  readonly scope: TransactionScope;
+  readonly ticket: string | null;
+  /** null: it need not look for the transaction's other parts. */
+  readonly others: OtherParts | null;
+  readonly secondCall: Pick<SecondCall, "canShare">;
+  readonly level: string | undefined;
+  readonly schema: Pick<EndOfTransaction, "deferAgain">;
+}
+
+export class OverlappedPrepares {
+  /** After a PREPARE has failed by the work's fault, all later ones are awaited, so that callers get the exact error. */
+  private hasFailed = false;
+
+  /** @returns the statements that have to precede the PREPARE if it is not awaited; null: it has to be */
+  checksBefore({ scope, ticket, others, secondCall, level, schema }: EndingPart): readonly string[] | null {
+    const mayFailForData = level === "serializable" || schema.deferAgain !== null;
+    if (ticket === null || mayFailForData || this.hasFailed) return null;
+    const isCaller = scope.ticket === null;
+    // A callee that can share a session looks for other parts after its PREPARE.
+    if (!isCaller && secondCall.canShare) return null;
+    const refusal = isCaller && others !== null ? others.refusal : "";
+    if (refusal === null || !scope.mayCloseEarly(ticket)) return null;
+    return refusal === "" ? [] : [refusal];
+  }
+
+  follow(scope: TransactionScope, prepared: Promise<void>): void {
+    const failure = prepared.then(
+      () => null,
+      (thrown: Error) => {
+        const isOfConnection = isOutage(markOutage(thrown));
+        this.hasFailed ||= !isOfConnection;
+        // A caller throws the error itself.
+        if (scope.ticket !== null && !isOfConnection)
+          warnOnce(
+            "NEMCON_LATE_FAILURE",
+            `A request's PREPARE has failed after its response, so its transaction aborts. This pool now prepares before it answers. ${thrown.message}`,
+          );
+        return thrown;
+      },
+    );
+    scope.closeEarly(failure);
+  }
+}
