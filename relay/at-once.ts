@@ -163,10 +163,9 @@ class Reservation {
     while (mayBegin()) {
       const idle = window.heads().filter((each) => !underWay.has(each) && !unsettled.has(each));
       const attempt = this.attempts.begin(idle, nowMs);
-      if (attempt === null) {
-        window.makeRoom();
-        break;
-      }
+      // Messages of healthy keys may lie beyond a window that is full of the others.
+      if (attempt === null || attempt.isSpare) window.makeRoom();
+      if (attempt === null) break;
       void this.deliver(attempt);
     }
     if (this.isEnding && underWay.size === 0) this.drained.abort();
@@ -182,7 +181,7 @@ class Reservation {
     this.underWay.delete(pending);
     if (answer.kind === "final") return this.end({ thrown: stoppedBy(answer) });
     if (answer.kind === "accepted") {
-      this.attempts.noteAccepted(attempt);
+      this.attempts.noteAccepted(attempt, this.time.nowMs());
       this.carried += 1;
       if (wasParked) this.unsettled.set(pending, null);
       else this.window.remove(pending);

@@ -4,8 +4,12 @@
  * A retry is witnessed if the receiver has accepted another message that was sent after this one had failed. Messages
  * without a witness take turns as probes, so an outage costs the receiver few requests. A retry uses up an attempt only if
  * its witness was delivered for the first time: an inbox accepts repeats even while the handler behind it is broken.
+ *
+ * Keys that keep up go first, then keys that catch up after failures, then retries. So that neither of the last two groups
+ * starves, each goes ahead of waiting messages for a small share of the time.
  */
 
+import { Share } from "./share.ts";
 import type { Answer } from "./target.ts";
 import { WINDOW_WEIGHT, type Pending } from "./window.ts";
 
@@ -16,6 +20,11 @@ export interface Attempt {
   readonly pending: Pending;
   /** Requests are numbered in the order in which they are sent. */
   readonly number: number;
+  readonly begunMs: number;
+  /** null: its key keeps up, or it is a probe. */
+  readonly share: Share | null;
+  /** Whether it went only because no message of an earlier group was waiting. Such a request costs its share nothing. */
+  readonly isSpare: boolean;
   readonly followsOtherSuccess: boolean;
   /** Whether its failure would show that the message is at fault. */
   readonly countsTowardParking: boolean;
@@ -36,6 +45,19 @@ interface Failures {
   witnessAfter: number;
 }
 
+interface Due {
+  readonly pending: Pending;
+  readonly dueMs: number;
+}
+
+/** The next message of each group; null: the group has none that may be sent. */
+interface Candidates {
+  keepingUp: Pending | null;
+  catchingUp: Pending | null;
+  witnessed: Due | null;
+  probe: Due | null;
+}
+
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 30_000;
 const LONGEST_PROBE_PAUSE_MS = 1_000;
@@ -45,14 +67,14 @@ const FAILING_MS = 1_000;
 export class Attempts {
   /** An earlier relay may have delivered the messages up to this position. */
   repeatsThrough = 0;
-  private readonly atOnce: number;
+  private readonly catchUpShare: Share;
+  private readonly retryShare: Share;
   private readonly attempts: number;
   private readonly failures = new WeakMap<Pending, Failures>();
   private sent = 0;
   /** The highest numbers among the accepted requests, and among those of them that were first deliveries. */
   private lastAccepted = 0;
   private lastHandled = 0;
-  private witnessedUnderWay = 0;
   /** The probes since the last accepted message. */
   private probes = 0;
   private lastProbeMs = Number.NEGATIVE_INFINITY;
@@ -60,7 +82,8 @@ export class Attempts {
   private pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor({ atOnce, attempts }: { readonly atOnce: number; readonly attempts: number }) {
-    this.atOnce = atOnce;
+    this.catchUpShare = new Share(atOnce);
+    this.retryShare = new Share(atOnce);
     this.attempts = attempts;
   }
 
@@ -73,48 +96,35 @@ export class Attempts {
   /** Chooses the next request. @param heads the messages that their keys allow @returns null: none is due */
   begin(heads: readonly Pending[], nowMs: number): Attempt | null {
     if (nowMs < this.pausedUntilMs) return null;
-    let fresh: Pending | null = null;
-    let witnessed: Pending | null = null;
-    let probe: { readonly pending: Pending; readonly dueMs: number } | null = null;
-    let failedWeight = 0;
-    for (const pending of heads) {
-      const failures = this.failures.get(pending);
-      if (failures === undefined) {
-        fresh = earlier(fresh, pending);
-        continue;
-      }
-      failedWeight += pending.weight;
-      if (nowMs < Math.max(failures.notBeforeMs, failures.lastMs + pauseMs(failures.doublings))) continue;
-      const dueMs = failures.lastMs + pauseMs(failures.count);
-      if (this.lastAccepted > failures.witnessAfter) witnessed = earlier(witnessed, pending);
-      else if (probe === null || dueMs < probe.dueMs) probe = { pending, dueMs };
-    }
-    // Messages whose handlers hang leave half of the requests to the others.
-    if (witnessed !== null && (fresh === null || this.witnessedUnderWay < this.atOnce / 2))
-      return this.attempt(witnessed, true);
-    // A window full of failed messages would have no witnesses left, so its second half is used slowly.
-    if (fresh !== null && (failedWeight < WINDOW_WEIGHT / 2 || nowMs >= this.lastNewMs + LONGEST_PROBE_PAUSE_MS)) {
-      this.lastNewMs = nowMs;
-      return this.attempt(fresh, false);
-    }
+    const { catchUpShare, retryShare } = this;
+    const { keepingUp, catchingUp, witnessed, probe } = this.candidates(heads, nowMs);
+    const hasOnlyRetries = keepingUp === null && catchingUp === null;
+    if (witnessed !== null && (hasOnlyRetries || retryShare.hasRoom(nowMs)))
+      return this.attempt(witnessed.pending, nowMs, retryShare, hasOnlyRetries);
+    if (catchingUp !== null && (keepingUp === null || catchUpShare.hasRoom(nowMs)))
+      return this.attempt(catchingUp, nowMs, catchUpShare, keepingUp === null);
+    if (keepingUp !== null) return this.attempt(keepingUp, nowMs, null, false);
     if (probe === null || nowMs < this.lastProbeMs + Math.min(pauseMs(this.probes), LONGEST_PROBE_PAUSE_MS))
       return null;
     this.probes += 1;
     this.lastProbeMs = nowMs;
-    return this.attempt(probe.pending, false);
+    return this.attempt(probe.pending, nowMs, null, true);
   }
 
-  noteAccepted({ pending, number, followsOtherSuccess }: Attempt): void {
+  noteAccepted(attempt: Attempt, nowMs: number): void {
+    const { pending, number } = attempt;
+    settleShare(attempt, nowMs);
     const mayBeRepeat =
       pending.message.position <= this.repeatsThrough || pending.origin === "retry" || this.failures.has(pending);
     if (!mayBeRepeat) this.lastHandled = Math.max(this.lastHandled, number);
-    if (followsOtherSuccess) this.witnessedUnderWay -= 1;
     this.lastAccepted = Math.max(this.lastAccepted, number);
     this.probes = 0;
   }
 
   /** @returns whether the message is to be parked. An operator's retry has one attempt, which needs no witness. */
-  noteFailed({ pending, followsOtherSuccess, countsTowardParking }: Attempt, trouble: Trouble, nowMs: number): boolean {
+  noteFailed(attempt: Attempt, trouble: Trouble, nowMs: number): boolean {
+    const { pending, followsOtherSuccess, countsTowardParking } = attempt;
+    settleShare(attempt, nowMs);
     const first = {
       firstMs: nowMs,
       lastMs: nowMs,
@@ -131,7 +141,6 @@ export class Attempts {
     failures.lastMs = nowMs;
     failures.why = trouble.why;
     if (followsOtherSuccess) {
-      this.witnessedUnderWay -= 1;
       failures.doublings += 1;
       failures.witnessAfter = this.sent;
     }
@@ -148,16 +157,50 @@ export class Attempts {
     return pending.origin === "retry" || (countsTowardParking && failures.countedFailures >= this.attempts);
   }
 
-  private attempt(pending: Pending, followsOtherSuccess: boolean): Attempt {
-    this.sent += 1;
-    if (followsOtherSuccess) this.witnessedUnderWay += 1;
-    const countsTowardParking = this.lastHandled > (this.failures.get(pending)?.witnessAfter ?? this.sent);
-    return { pending, number: this.sent, followsOtherSuccess, countsTowardParking };
+  private candidates(heads: readonly Pending[], nowMs: number): Candidates {
+    const next: Candidates = { keepingUp: null, catchingUp: null, witnessed: null, probe: null };
+    let failedWeight = 0;
+    for (const pending of heads) {
+      const failures = this.failures.get(pending);
+      if (failures === undefined) {
+        if (pending.isCatchingUp === true) next.catchingUp = earlier(next.catchingUp, pending);
+        else next.keepingUp = earlier(next.keepingUp, pending);
+        continue;
+      }
+      failedWeight += pending.weight;
+      const dueMs = Math.max(failures.notBeforeMs, failures.lastMs + pauseMs(failures.doublings));
+      if (nowMs < dueMs) continue;
+      if (this.lastAccepted > failures.witnessAfter) next.witnessed = longerDue(next.witnessed, { pending, dueMs });
+      else next.probe = longerDue(next.probe, { pending, dueMs: failures.lastMs + pauseMs(failures.count) });
+    }
+    // A window full of failed messages would have no witnesses left, so its second half is used slowly.
+    const mayTryNew = failedWeight < WINDOW_WEIGHT / 2 || nowMs >= this.lastNewMs + LONGEST_PROBE_PAUSE_MS;
+    return mayTryNew ? next : { ...next, keepingUp: null, catchingUp: null };
   }
+
+  private attempt(pending: Pending, begunMs: number, share: Share | null, isSpare: boolean): Attempt {
+    this.sent += 1;
+    share?.noteBegun();
+    if (!this.failures.has(pending)) this.lastNewMs = begunMs;
+    const followsOtherSuccess = share === this.retryShare;
+    const countsTowardParking = this.lastHandled > (this.failures.get(pending)?.witnessAfter ?? this.sent);
+    return { pending, number: this.sent, begunMs, share, isSpare, followsOtherSuccess, countsTowardParking };
+  }
+}
+
+function settleShare({ share, isSpare, begunMs }: Attempt, nowMs: number): void {
+  share?.noteEnded();
+  if (!isSpare) share?.charge(begunMs, nowMs);
 }
 
 function pauseMs(failures: number): number {
   return Math.min(FIRST_PAUSE_MS * 2 ** failures, LONGEST_PAUSE_MS);
+}
+
+function longerDue(one: Due | null, other: Due): Due {
+  if (one === null) return other;
+  if (one.dueMs === other.dueMs) return earlier(one.pending, other.pending) === one.pending ? one : other;
+  return one.dueMs < other.dueMs ? one : other;
 }
 
 function earlier(one: Pending | null, other: Pending): Pending {

@@ -1,7 +1,7 @@
 /**
  * The messages that a relay with several requests at once has read, and has neither delivered nor parked: one queue for
- * each key. Its size is bounded. To read on behind a failing key, it evicts that key's later messages, and reads them again
- * once the key moves.
+ * each key. Its size is bounded. To read on behind a key that fails or catches up, it evicts that key's later messages,
+ * and reads them again once the key moves.
  */
 
 import type { MessageBatch, StoredMessage } from "../runtime/values/index.ts";
@@ -16,6 +16,8 @@ export interface Pending {
   weight: number;
   /** Whether its body was dropped, and has to be read again for each request. Default: false. */
   lacksBody?: boolean;
+  /** Whether later messages have overtaken it because its key was failing. Only a key's first message says so. */
+  isCatchingUp?: boolean;
 }
 
 type Page = Pick<MessageBatch, "messages" | "through">;
@@ -34,6 +36,8 @@ export class Window {
   private readonly evicted = new Map<string, number>();
   private readonly weights: Record<Origin, number> = { new: 0, reread: 0, retry: 0 };
   private readonly isFailing: (pending: Pending) => boolean;
+  /** A message below this position has been overtaken. */
+  private highestDone = 0;
 
   constructor(isFailing: (pending: Pending) => boolean) {
     this.isFailing = isFailing;
@@ -105,8 +109,11 @@ export class Window {
     const index = queue.indexOf(pending);
     if (index < 0) return;
     queue.splice(index, 1);
-    if (queue.length === 0) this.queues.delete(name);
     this.forget(pending);
+    this.highestDone = Math.max(this.highestDone, pending.message.position);
+    const [head] = queue;
+    if (head === undefined) this.queues.delete(name);
+    else if (pending.isCatchingUp === true || this.isFailing(pending)) this.noteHeldUp(head);
   }
 
   /** Drops the large body of a message that has failed, or a few such messages would fill the window for good. */
@@ -118,16 +125,30 @@ export class Window {
     Object.assign(pending, { message: { ...message, body: "" }, weight: 1, lacksBody: true });
   }
 
-  /** If the window is full, evicts the messages that wait behind failing ones. */
+  /** If the window is full, evicts the messages behind failing ones, and the new messages of keys that catch up. */
   makeRoom(): void {
-    if (this.hasRoom && this.weights.reread < WINDOW_WEIGHT) return;
+    const { hasRoom } = this;
+    if (hasRoom && this.weights.reread < WINDOW_WEIGHT) return;
     for (const queue of this.queues.values()) {
-      if (queue[0] === undefined || !this.isFailing(queue[0])) continue;
-      const behind = queue.splice(1);
-      for (const pending of behind) this.forget(pending);
-      const first = behind.find(({ origin }) => origin !== "retry")?.message;
-      if (first !== undefined) this.evicted.set(first.key, first.position - 1);
+      const [head] = queue;
+      if (head === undefined) continue;
+      if (this.isFailing(head)) this.evict(queue.splice(1));
+      else if (head.isCatchingUp === true && !hasRoom) {
+        const firstNew = queue.findIndex((each) => each !== head && each.origin === "new");
+        if (firstNew > 0) this.evict(queue.splice(firstNew));
+      }
     }
+  }
+
+  /** @param tail the last messages of one key, which have left its queue */
+  private evict(tail: readonly Pending[]): void {
+    for (const pending of tail) this.forget(pending);
+    const first = tail.find(({ origin }) => origin !== "retry")?.message;
+    if (first !== undefined) this.evicted.set(first.key, first.position - 1);
+  }
+
+  private noteHeldUp(head: Pending): void {
+    head.isCatchingUp = head.message.position < this.highestDone;
   }
 
   /** The evicted keys that no failing message holds up. */
@@ -143,6 +164,7 @@ export class Window {
     const queue = this.queues.get(queueName(message));
     if (queue === undefined) this.queues.set(queueName(message), [pending]);
     else queue.push(pending);
+    if (queue === undefined && origin === "reread") this.noteHeldUp(pending);
     this.byPosition.set(message.position, pending);
     this.weights[origin] += pending.weight;
   }

@@ -24,7 +24,7 @@ function open(options = { atOnce: 4, attempts: 2 }) {
   };
   const fail = (pending: Pending, trouble: Trouble = threw) =>
     attempts.noteFailed(begin(pending), trouble, clock.nowMs);
-  const witness = () => attempts.noteAccepted(begin(pendingAt(99)));
+  const witness = () => attempts.noteAccepted(begin(pendingAt(99)), clock.nowMs);
   const waitFor = (step: () => unknown) => {
     const beforeMs = clock.nowMs;
     step();
@@ -44,11 +44,11 @@ test.each([threw, { kind: "refused", why: "422" } as const])(
 );
 
 test("a request that was sent before the failure is no witness", () => {
-  const { attempts, begin, fail } = open({ atOnce: 4, attempts: 1 });
+  const { attempts, clock, begin, fail } = open({ atOnce: 4, attempts: 1 });
   const bad = pendingAt(1);
   const [first, early] = [begin(bad), begin(pendingAt(2))];
   attempts.noteFailed(first, threw, 0);
-  attempts.noteAccepted(early);
+  attempts.noteAccepted(early, clock.nowMs);
   expect(fail(bad)).toBe(false);
 });
 
@@ -98,8 +98,8 @@ test("retries leave half of the requests to new messages, and the lowest positio
     return attempt;
   };
   const [one, two, six] = [next(), next(), next()];
-  attempts.noteAccepted(six);
-  attempts.noteAccepted(one);
+  attempts.noteAccepted(six, clock.nowMs);
+  attempts.noteAccepted(one, clock.nowMs);
   attempts.noteFailed(two, threw, clock.nowMs);
   while (heads.size > 0) next();
   expect(order).toEqual([1, 2, 6, 3, 4, 7, 8, 5]);
@@ -117,22 +117,27 @@ test.each([
 });
 
 test("a message that the receiver may have had before costs no other message an attempt", () => {
-  const { attempts, begin, fail } = open({ atOnce: 4, attempts: 1 });
+  const { attempts, clock, begin, fail } = open({ atOnce: 4, attempts: 1 });
   attempts.repeatsThrough = 5;
   const [bad, unanswered] = [pendingAt(1), pendingAt(7)];
   fail(bad);
   fail(unanswered);
   const witnesses = [pendingAt(5), unanswered, { ...pendingAt(8), origin: "retry" } as const, pendingAt(6)];
-  expect(witnesses.map((each) => (attempts.noteAccepted(begin(each)), fail(bad)))).toEqual([false, false, false, true]);
+  expect(witnesses.map((each) => (attempts.noteAccepted(begin(each), clock.nowMs), fail(bad)))).toEqual([
+    false,
+    false,
+    false,
+    true,
+  ]);
 });
 
 test("retries beside repeats do not lengthen the pauses between the attempts", () => {
-  const { attempts, begin, fail, witness, waitFor } = open({ atOnce: 4, attempts: 10 });
+  const { attempts, clock, begin, fail, witness, waitFor } = open({ atOnce: 4, attempts: 10 });
   attempts.repeatsThrough = 5;
   const bad = pendingAt(1);
   for (let retries = 0; retries < 12; retries += 1) {
     fail(bad);
-    attempts.noteAccepted(begin(pendingAt(5)));
+    attempts.noteAccepted(begin(pendingAt(5)), clock.nowMs);
   }
   const pauses = Array.from({ length: 4 }, () => {
     witness();
