@@ -105,6 +105,50 @@ test("retries leave half of the requests to new messages, and the lowest positio
   expect(order).toEqual([1, 2, 6, 3, 4, 7, 8, 5]);
 });
 
+test.each(["retries", "keys that catch up"])("%s pay for the time that they take from waiting messages", (group) => {
+  const { attempts, clock, begin, fail, witness } = open();
+  const heldUp = [1, 2, 3, 4].map((position) => ({ ...pendingAt(position), isCatchingUp: true }));
+  if (group === "retries") for (const head of heldUp) fail(head);
+  witness();
+  const waiting = pendingAt(9);
+  const goesAt = (nowMs: number) => attempts.begin([heldUp[3]!, waiting], nowMs)?.pending.message.position;
+  clock.nowMs = 1_000;
+  const [one, two, spare] = [begin(heldUp[0]!, waiting), begin(heldUp[1]!, waiting), begin(heldUp[2]!)];
+  expect(goesAt(1_000)).toBe(9);
+  attempts.noteAccepted(one, 2_000);
+  attempts.noteFailed(two, threw, 2_000);
+  attempts.noteAccepted(spare, 2_000);
+  // Two seconds are a tenth of what four requests have in five seconds.
+  expect([5_999, 6_000].map(goesAt)).toEqual([9, 4]);
+});
+
+test("beyond their shares, keys that catch up go after those that keep up, and before retries", () => {
+  const { clock, begin, fail, witness } = open({ atOnce: 2, attempts: 2 });
+  const catchingUp = [3, 4].map((position) => ({ ...pendingAt(position), isCatchingUp: true }));
+  const heads = new Set([pendingAt(1), pendingAt(2), ...catchingUp, pendingAt(5)]);
+  for (const head of [...heads].slice(0, 2)) fail(head);
+  witness();
+  clock.nowMs = 1_000;
+  const order = Array.from({ length: 5 }, () => {
+    const { pending } = begin(...heads);
+    heads.delete(pending);
+    return pending.message.position;
+  });
+  expect(order).toEqual([1, 3, 5, 4, 2]);
+});
+
+test("the retry that has been due for longest goes first", () => {
+  const { clock, begin, fail, witness } = open();
+  const heads = [1, 2, 3].map((position) => pendingAt(position));
+  for (const index of [1, 2, 0]) {
+    fail(heads[index]!);
+    clock.nowMs += 10;
+  }
+  witness();
+  clock.nowMs = 1_000;
+  expect(begin(...heads).pending).toBe(heads[1]);
+});
+
 test.each([
   [WINDOW_WEIGHT / 2 - 1, 0],
   [WINDOW_WEIGHT / 2, 1_000],

@@ -68,3 +68,51 @@ test("a retried message waits for its key, is added once, and holds no cursor ba
   for (const position of [2, 2]) window.addRetry(messageOf(position, "a"));
   expect([window.size, window.heads().length, window.doneThrough, window.hasRetries]).toEqual([2, 1, 6, true]);
 });
+
+/** A window with a message for each letter, of which the first is failing. */
+function openWindow(keys: string) {
+  const window = new Window(({ message }) => message.position === 1);
+  const messages = keys.split("").map((key, at) => messageOf(at + 1, key));
+  window.addNew({ messages, through: messages.length });
+  const head = (key: string) => window.heads().find(({ message }) => message.key === key)!;
+  const deliver = (key: string) => window.remove(head(key));
+  const reread = (after: number, through: number) =>
+    window.addReread(after, { messages: messages.slice(after, through), through });
+  return { window, head, deliver, reread };
+}
+
+test("a key catches up from the end of its failures until its next message has not been overtaken", () => {
+  const { head, deliver } = openWindow("aaaccbac");
+  deliver("b");
+  const states = ["c", "a", "a", "a"].map((key) => (deliver(key), head(key).isCatchingUp === true));
+  expect(states).toEqual([false, true, true, false]);
+});
+
+test("a key that catches up keeps its reread messages, and gives up its new ones if the window is full", () => {
+  const { window, head, deliver, reread } = openWindow(`${"a".repeat(12)}b`);
+  const addNew = (keys: string) => {
+    const messages = keys.split("").map((key, at) => messageOf(window.readThrough + at + 1, key));
+    window.addNew({ messages, through: window.readThrough + messages.length });
+    window.makeRoom();
+    return [window.size, window.rereadAfter];
+  };
+  window.makeRoom();
+  deliver("b");
+  deliver("a");
+  reread(1, 13);
+  expect(head("a").isCatchingUp).toBe(true);
+  expect(addNew("aa")).toEqual([13, null]);
+  expect(addNew("b".repeat(10))).toEqual([21, null]);
+  expect(addNew("")).toEqual([21, null]);
+  deliver("a");
+  deliver("a");
+  expect(window.rereadAfter).toBe(13);
+});
+
+test("a key that catches up keeps its first message in a full window", () => {
+  const { window, deliver } = openWindow(`${"a".repeat(12)}b`);
+  deliver("b");
+  deliver("a");
+  window.makeRoom();
+  expect([window.size, window.rereadAfter]).toEqual([1, 2]);
+});
