@@ -49,7 +49,8 @@ export const overlapBugs: readonly Bug[] = [
         records: step.records?.map(({ record }) => ({ record, force: false })),
       })),
     },
-    seenBy: ["write-ahead"],
+    seenBy: ["commit validity"],
+    foundBy: "explorer",
   },
   {
     ...ofLooks,

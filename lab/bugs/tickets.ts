@@ -62,13 +62,6 @@ export const ticketBugs: readonly Bug[] = [
   },
   {
     ...ofTickets,
-    name: "closing-not-awaited",
-    what: "the requests to prepare do not say that a part is closing, so its participant votes no",
-    ports: { changeTickets: (tickets) => void (tickets.noteClosing = () => undefined) },
-    seenBy: ["abort validity"],
-  },
-  {
-    ...ofTickets,
     name: "dead-holder-commits",
     what: "the commit does not need a holder that has joined at the coordinator to have left",
     ports: { changeTickets: (tickets) => void (tickets.whyUnfinished = () => null) },
