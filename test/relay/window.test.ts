@@ -116,3 +116,26 @@ test("a key that catches up keeps its first message in a full window", () => {
   window.makeRoom();
   expect([window.size, window.rereadAfter]).toEqual([1, 2]);
 });
+
+test("a retried message that is evicted makes nothing before it be read again", () => {
+  const window = new Window(() => true);
+  window.addNew({ messages: [messageOf(5, "a")], through: 5 });
+  window.addRetry(messageOf(2, "a"));
+  window.addNew({ messages: Array.from({ length: 10 }, (_, at) => messageOf(6 + at, "a")), through: 15 });
+  window.makeRoom();
+  window.remove(window.heads()[0]!);
+  expect(window.rereadAfter).toBe(5);
+});
+
+test("a key that fails again gives up the reread messages that fill the window", () => {
+  let failing = 1;
+  const window = new Window(({ message }) => message.position === failing);
+  const messages = Array.from({ length: 11 }, (_, at) => messageOf(at + 1, "a"));
+  window.addNew({ messages, through: 11 });
+  window.makeRoom();
+  window.remove(window.heads()[0]!);
+  window.addReread(1, { messages: messages.slice(1), through: 11 });
+  failing = 2;
+  window.makeRoom();
+  expect(window.size).toBe(1);
+});
