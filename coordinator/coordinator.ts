@@ -54,7 +54,7 @@ import { Deadlocks } from "./transactions/deadlocks.ts";
 import { GroupCommit } from "./transactions/group-commit.ts";
 import { InteractiveCalls } from "./transactions/interactive-calls.ts";
 import { Submits } from "./transactions/submits.ts";
-import type { KeyedSubmits } from "./transactions/keyed.ts";
+import type { KeyedSubmits } from "./transactions/keys/keyed.ts";
 import { TransactionRunner, type TransactionSpans } from "./transactions/runner.ts";
 import { Sessions } from "./transactions/sessions.ts";
 import { ConvoyNotices } from "./convoys/notices.ts";

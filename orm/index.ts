@@ -1,7 +1,7 @@
 /** Public API, `nemcon/orm`: ORMs in nemcon's transactions (docs/use/orms.md). It imports no ORM and no gRPC. */
 
 export { NemconError } from "../runtime/errors/index.ts";
-export { drizzleDriver, joinDrizzle } from "./drizzle.ts";
+export { drizzleDriver, joinDrizzle } from "./explicit/drizzle.ts";
 export { enlist } from "./enlist/adapters/enlist.ts";
 export type { AtomicRequestsOptions, EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
 export { prismaExtension } from "./enlist/adapters/prisma.ts";
@@ -18,9 +18,9 @@ export { drizzleDatabase } from "./enlist/adapters/sqlite/drizzle.ts";
 export { prismaAdapter } from "./enlist/adapters/sqlite/prisma.ts";
 export { enlistSqlite } from "./enlist/adapters/sqlite/service.ts";
 export type { TicketHeader, TicketOptions } from "./join.ts";
-export { joinKnex } from "./knex.ts";
-export { joinKysely, kyselyDialect } from "./kysely.ts";
-export { joinPg } from "./pg.ts";
-export { joinPrisma } from "./prisma.ts";
-export { joinSequelize } from "./sequelize.ts";
-export { joinTypeOrm } from "./typeorm.ts";
+export { joinKnex } from "./explicit/knex.ts";
+export { joinKysely, kyselyDialect } from "./explicit/kysely.ts";
+export { joinPg } from "./explicit/pg.ts";
+export { joinPrisma } from "./explicit/prisma.ts";
+export { joinSequelize } from "./explicit/sequelize.ts";
+export { joinTypeOrm } from "./explicit/typeorm.ts";

@@ -44,7 +44,7 @@ import { outcomeOf, resultsOf, unpacked, UNDECIDED } from "./outcome.ts";
 import type { OnOutcome } from "../transactions/enlistment.ts";
 import type { Sender } from "../transactions/calls.ts";
 import type { Ending } from "../transactions/interactive-calls.ts";
-import type { KeyedSubmission } from "../transactions/keyed.ts";
+import type { KeyedSubmission } from "../transactions/keys/keyed.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 

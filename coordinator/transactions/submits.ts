@@ -28,7 +28,7 @@ import type { Ids } from "../ids/ids.ts";
 import type { SubmitCall } from "./calls.ts";
 import type { RequestChecks } from "./checks.ts";
 import { WorkFirstSubmit, type OnOutcome } from "./enlistment.ts";
-import { KeyedSubmits, type KeyedCall, type KeyedOptions, type KeyedSubmission } from "./keyed.ts";
+import { KeyedSubmits, type KeyedCall, type KeyedOptions, type KeyedSubmission } from "./keys/keyed.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { Queries } from "./queries.ts";
 import type { RecentTransactions } from "./recent.ts";

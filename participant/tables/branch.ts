@@ -189,7 +189,7 @@ function isExpired(key: string, deletedTo: number): boolean {
 
 /**
  * Whether the key is stored even if the branch changes nothing: so it is for whole requests, at each of their
- * participants. Then one that does not know the key proves that the request has not committed (coordinator/transactions/keyed.ts).
+ * participants. Then one that does not know the key proves that the request has not committed (coordinator/transactions/keys/keyed.ts).
  */
 export function isAlwaysKept(key: BranchKey | null): boolean {
   return key !== null && key.payload.length > 0;

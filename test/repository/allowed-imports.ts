@@ -80,7 +80,7 @@ const allowed: Readonly<Record<string, Row>> = {
       "tables/index.ts",
       "messaging/*",
       "resources/sqlite/{index,migration/drain}.ts",
-      "resources/external/{resource,tickets,parts,branch,own-tables,journal-tables}.ts",
+      "resources/external/{resource,tickets,closing,part-states,parts,branch,own-tables,journal-tables}.ts",
       "resources/sql-common/{ownership,connections,server,lock-watch}.ts",
     ],
   },

@@ -51,6 +51,7 @@ const nearestToOrm = {
   "orm/enlist/routes/postgres/meaning": unit("texts"),
   "orm/enlist/routes/postgres/used-tables": served("isolation"),
   "orm/enlist/routes/postgres/notifications": served("notifications"),
+  "orm/enlist/routes/postgres/overlapped-prepares": [`${databases}/overlaps.test.ts`],
   "orm/enlist/routes/postgres/own-route": ofOwnRoute,
   "orm/enlist/routes/postgres/session-locks": ofOwnRoute,
   "orm/enlist/routes/postgres/branch-route": served("branch", "isolation", "notifications"),
@@ -309,8 +310,10 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["test/participant/messaging"],
   },
   "at-once": {
-    sources: ["relay/at-once.ts", "relay/window.ts", "relay/attempts.ts"],
-    tests: ["at-once-requests", "at-once", "window", "attempts"].map((name) => `test/relay/${name}.test.ts`),
+    sources: ["relay/at-once.ts", "relay/window.ts", "relay/attempts.ts", "relay/share.ts"],
+    tests: ["at-once-requests", "at-once", "at-once-shares", "window", "attempts"].map(
+      (name) => `test/relay/${name}.test.ts`,
+    ),
     nearest: {
       "relay/window": ["test/relay/window.test.ts"],
       "relay/attempts": ["test/relay/attempts.test.ts"],
@@ -348,12 +351,13 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["coordinator/transactions", "runtime/timers/commit-groups.ts"],
     tests: ["test/coordinator", "test/lab/testing/default-key-home.test.ts"],
     nearest: {
-      "coordinator/transactions/homeless-keys": ["test/lab/testing/default-key-home.test.ts"],
+      "coordinator/transactions/keys/homeless-keys": ["test/lab/testing/default-key-home.test.ts"],
       "coordinator/transactions/deadlocks": ["test/coordinator/transactions/deadlocks.test.ts"],
       "runtime/timers/commit-groups": ["test/coordinator/transactions/group-commit.test.ts"],
       "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],
     },
   },
+  overlaps: { sources: ["client/overlaps.ts"], tests: ["test/client/overlaps.test.ts"] },
   "stream-ids": {
     sources: ["coordinator/ids/stream-ids.ts", "runtime/grpc/renewed-stub.ts", "client/submit/ids.ts"],
     tests: [

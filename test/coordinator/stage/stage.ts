@@ -1,7 +1,7 @@
 /** A scripted cluster with the calls of its clients. Unless a test says otherwise, the caller is ann. */
 
 import type { BeginCall, SubmitCall, WorkCall } from "../../../coordinator/transactions/calls.ts";
-import type { KeyedCall } from "../../../coordinator/transactions/keyed.ts";
+import type { KeyedCall } from "../../../coordinator/transactions/keys/keyed.ts";
 import type { Session } from "../../../coordinator/transactions/sessions.ts";
 import { assert, type Answer, type TransactionId } from "../../../protocols/index.ts";
 import { packWork, ticketOperation, ticketsIn, type BranchOperation } from "../../../runtime/values/index.ts";

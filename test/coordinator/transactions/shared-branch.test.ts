@@ -1,7 +1,7 @@
 /** Which statements of several parties in one branch keep their meaning. A and B are holders, and C is the caller. */
 
 import { expect, test } from "vitest";
-import { CALLER, SharedBranch } from "../../../coordinator/transactions/shared-branch.ts";
+import { CALLER, SharedBranch } from "../../../coordinator/transactions/tickets/shared-branch.ts";
 
 /** @returns the step that aborts the transaction */
 function refusedIn(steps: string): string | undefined {

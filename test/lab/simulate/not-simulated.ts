@@ -222,7 +222,7 @@ export const notSimulated = [
   },
   {
     files: [
-      "coordinator/transactions/local-turns.ts",
+      "coordinator/transactions/tickets/local-turns.ts",
       "runtime/values/expected-settings.ts",
       "runtime/values/mysql-packets.ts",
     ],

@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import type { Transaction, TransactOptions } from "../../../client/index.ts";
-import { HomelessKeys } from "../../../coordinator/transactions/homeless-keys.ts";
+import { HomelessKeys } from "../../../coordinator/transactions/keys/homeless-keys.ts";
 import type { Session } from "../../../coordinator/transactions/sessions.ts";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
 import { keyedOptions } from "../../../orm/enlist/transactions/transact-options.ts";

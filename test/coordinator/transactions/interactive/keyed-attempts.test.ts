@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { UNAPPLIED } from "../../../../coordinator/transactions/applied-answers.ts";
-import { KeyedSubmits } from "../../../../coordinator/transactions/keyed.ts";
+import { KeyedSubmits } from "../../../../coordinator/transactions/keys/keyed.ts";
 import { packWork } from "../../../../runtime/values/index.ts";
 import { WITH_ACCEPTORS } from "../../stage/cluster.ts";
 import { attemptsOf, carriedOutAt, hashOf } from "../../stage/keys.ts";

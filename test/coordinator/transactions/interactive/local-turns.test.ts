@@ -1,7 +1,7 @@
 /** While a party's local transaction is open in a branch, the native statements of others wait (protocols §A.18-9). */
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { LocalTurns, STUCK_TURN } from "../../../../coordinator/transactions/local-turns.ts";
+import { LocalTurns, STUCK_TURN } from "../../../../coordinator/transactions/tickets/local-turns.ts";
 import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../../../runtime/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { sender, settled, sql, WAITING } from "../../stage/values.ts";

@@ -1,7 +1,7 @@
 /** How statements are read in a branch that several parties share (protocols §A.18-7). A and B hold tickets; C is the caller. */
 
 import { expect, test } from "vitest";
-import { CALLER, hasRun, SharedBranch } from "../../../../coordinator/transactions/shared-branch.ts";
+import { CALLER, hasRun, SharedBranch } from "../../../../coordinator/transactions/tickets/shared-branch.ts";
 import { LOCAL_TRANSACTION, packResults, type BranchOperation } from "../../../../runtime/values/index.ts";
 import { sql } from "../../stage/values.ts";
 

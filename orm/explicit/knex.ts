@@ -1,6 +1,6 @@
 /** Knex, with the client `pg`. */
 
-import { propertyOf, type EndingGuard, type OrmMethod } from "./endings.ts";
+import { propertyOf, type EndingGuard, type OrmMethod } from "../endings.ts";
 import {
   joinThrough,
   type Orm,
@@ -8,7 +8,7 @@ import {
   type RowsResult,
   type TicketHeader,
   type WithTicketOptions,
-} from "./join.ts";
+} from "../join.ts";
 
 interface KnexTransaction {
   raw(sql: string, bindings: string[]): PromiseLike<unknown>;

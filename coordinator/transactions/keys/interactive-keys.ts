@@ -11,18 +11,18 @@ import {
   type Cause,
   type NodeId,
   type TransactionId,
-} from "../../protocols/index.ts";
-import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
-import { aborts, NemconError, reasonForAbort } from "../../runtime/errors/index.ts";
-import { limits, packWork, withHeading, type TransactionKey } from "../../runtime/values/index.ts";
-import type { AppliedAnswers } from "./applied-answers.ts";
-import type { Sender } from "./calls.ts";
+} from "../../../protocols/index.ts";
+import type { Engine, Scheduler } from "../../../runtime/engine/index.ts";
+import { aborts, NemconError, reasonForAbort } from "../../../runtime/errors/index.ts";
+import { limits, packWork, withHeading, type TransactionKey } from "../../../runtime/values/index.ts";
+import type { AppliedAnswers } from "../applied-answers.ts";
+import type { Sender } from "../calls.ts";
 import { HomelessKeys, type KeyObstacle } from "./homeless-keys.ts";
-import type { InteractiveTransactions } from "./interactive.ts";
+import type { InteractiveTransactions } from "../interactive.ts";
 import { KeySearch } from "./key-search.ts";
 import { notKnown, type KeyedSubmits, type MissingAnswer, type UsedKey } from "./keyed.ts";
-import type { TransactionRunner } from "./runner.ts";
-import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
+import type { TransactionRunner } from "../runner.ts";
+import type { ExecutedWork, Session, Sessions } from "../sessions.ts";
 
 /** An outcome that is told in place of a begin or an abort, because of the key. */
 export interface KeyOutcome {

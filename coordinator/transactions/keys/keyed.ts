@@ -10,10 +10,16 @@
  */
 
 import { hash } from "node:crypto";
-import { unreachable, type AbortReason, type Answer, type NodeId, type TransactionId } from "../../protocols/index.ts";
-import type { Clock, Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError, reasonForAbort, type Reason } from "../../runtime/errors/index.ts";
-import { SequenceMap, Writer } from "../../runtime/packing/index.ts";
+import {
+  unreachable,
+  type AbortReason,
+  type Answer,
+  type NodeId,
+  type TransactionId,
+} from "../../../protocols/index.ts";
+import type { Clock, Scheduler } from "../../../runtime/engine/index.ts";
+import { NemconError, reasonForAbort, type Reason } from "../../../runtime/errors/index.ts";
+import { SequenceMap, Writer } from "../../../runtime/packing/index.ts";
 import {
   inNameOrder,
   limits,
@@ -22,12 +28,12 @@ import {
   withHeading,
   withPackedHeading,
   type TransactionKey,
-} from "../../runtime/values/index.ts";
-import { UNAPPLIED } from "./applied-answers.ts";
-import type { OnOutcome } from "./enlistment.ts";
-import type { InteractiveTransactions } from "./interactive.ts";
-import type { SubmitCall } from "./calls.ts";
-import { isAtHome } from "./sessions.ts";
+} from "../../../runtime/values/index.ts";
+import { UNAPPLIED } from "../applied-answers.ts";
+import type { OnOutcome } from "../enlistment.ts";
+import type { InteractiveTransactions } from "../interactive.ts";
+import type { SubmitCall } from "../calls.ts";
+import { isAtHome } from "../sessions.ts";
 
 export interface KeyedCall extends SubmitCall {
   readonly key: TransactionKey;

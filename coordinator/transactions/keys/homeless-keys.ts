@@ -7,13 +7,13 @@
  * kind locks it, so at least one of them sees the other.
  */
 
-import type { Cause, NodeId } from "../../protocols/index.ts";
-import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError, type Reason } from "../../runtime/errors/index.ts";
-import type { TransactionKey } from "../../runtime/values/index.ts";
+import type { Cause, NodeId } from "../../../protocols/index.ts";
+import type { Engine, Scheduler } from "../../../runtime/engine/index.ts";
+import { NemconError, type Reason } from "../../../runtime/errors/index.ts";
+import type { TransactionKey } from "../../../runtime/values/index.ts";
 import { QUESTION_MS, withinGrace } from "./key-search.ts";
 import { notKnown, type KeyedSubmits, type MissingAnswer, type Recalled, type UsedKey } from "./keyed.ts";
-import { isAtHome, type Session, type Sessions } from "./sessions.ts";
+import { isAtHome, type Session, type Sessions } from "../sessions.ts";
 
 export interface HomelessKeysOptions {
   readonly sessions: Pick<Sessions, "all">;

@@ -3,7 +3,7 @@
  * finds a statement that means something else there than on a connection of its own (protocols §A.18).
  */
 
-import type { Cause } from "../../protocols/index.ts";
+import type { Cause } from "../../../protocols/index.ts";
 import {
   factsOf,
   isHarmlessSetting,
@@ -13,7 +13,7 @@ import {
   settingChanges,
   type SavepointControl,
   type StatementFacts,
-} from "../../runtime/sql/index.ts";
+} from "../../../runtime/sql/index.ts";
 import {
   isList,
   isNativeError,
@@ -21,7 +21,7 @@ import {
   unpackResults,
   type BranchOperation,
   type SqlOperation,
-} from "../../runtime/values/index.ts";
+} from "../../../runtime/values/index.ts";
 
 /** Who sends work: a holder by the hash of its ticket, or the caller. */
 export type Party = string;

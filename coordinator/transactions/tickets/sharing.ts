@@ -3,8 +3,8 @@
  * them, or a service has asked for it in an earlier attempt. Nothing here is durable: what is forgotten costs one more attempt.
  */
 
-import type { Cause, NodeId } from "../../protocols/index.ts";
-import type { Session } from "./sessions.ts";
+import type { Cause, NodeId } from "../../../protocols/index.ts";
+import type { Session } from "../sessions.ts";
 
 const MOST_REMEMBERED = 4_096;
 

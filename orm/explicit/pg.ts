@@ -1,6 +1,6 @@
 /** node-postgres, which has no transactions of its own. */
 
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/errors/index.ts";
 import {
   joinThrough,
   type Orm,
@@ -8,7 +8,7 @@ import {
   type RowsResult,
   type TicketHeader,
   type WithTicketOptions,
-} from "./join.ts";
+} from "../join.ts";
 
 const LEVELS = ["read committed", "repeatable read", "serializable"] as const;
 

@@ -1,7 +1,7 @@
 /** Prisma, with a driver adapter for PostgreSQL. */
 
-import { nesting, type EndingGuard, type OrmMethod } from "./endings.ts";
-import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "./join.ts";
+import { nesting, type EndingGuard, type OrmMethod } from "../endings.ts";
+import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "../join.ts";
 
 interface PrismaTransaction {
   $queryRawUnsafe(sql: string, ...values: string[]): PromiseLike<unknown>;

@@ -1,7 +1,7 @@
 /** Kysely: on a service's own PostgreSQL, and through a SQLite participant. */
 
-import { checkFunction } from "../runtime/errors/index.ts";
-import type { Parameters } from "../runtime/values/index.ts";
+import { checkFunction } from "../../runtime/errors/index.ts";
+import type { Parameters } from "../../runtime/values/index.ts";
 import {
   checkBranch,
   noOwnTransaction,
@@ -12,11 +12,11 @@ import {
   type KyselyQuery,
   type KyselyResult,
   type OrmBranch,
-} from "./branch.ts";
-import { type EndingGuard } from "./endings.ts";
-import type { EnlistedService } from "./enlist/adapters/earlier-types.ts";
-import { kyselyDriverOf } from "./enlist/adapters/sqlite/kysely.ts";
-import { isService, lenderOf } from "./enlist/adapters/sqlite/service.ts";
+} from "../branch.ts";
+import { type EndingGuard } from "../endings.ts";
+import type { EnlistedService } from "../enlist/adapters/earlier-types.ts";
+import { kyselyDriverOf } from "../enlist/adapters/sqlite/kysely.ts";
+import { isService, lenderOf } from "../enlist/adapters/sqlite/service.ts";
 import {
   joinThrough,
   type Orm,
@@ -24,7 +24,7 @@ import {
   type RowsResult,
   type TicketHeader,
   type WithTicketOptions,
-} from "./join.ts";
+} from "../join.ts";
 
 interface KyselyTransaction {
   executeQuery(query: never): PromiseLike<RowsResult>;

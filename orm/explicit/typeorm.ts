@@ -1,7 +1,7 @@
 /** TypeORM, with the type `postgres`. */
 
-import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "./join.ts";
-import { queryRunnerOf } from "./packages/typeorm.ts";
+import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "../join.ts";
+import { queryRunnerOf } from "../packages/typeorm.ts";
 
 interface EntityManager {
   query(sql: string, parameters?: string[]): PromiseLike<unknown>;

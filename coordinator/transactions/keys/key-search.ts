@@ -4,9 +4,9 @@
  * search only spares the second run its beginning.
  */
 
-import type { NodeId } from "../../protocols/index.ts";
-import type { Scheduler } from "../../runtime/engine/index.ts";
-import type { TransactionKey } from "../../runtime/values/index.ts";
+import type { NodeId } from "../../../protocols/index.ts";
+import type { Scheduler } from "../../../runtime/engine/index.ts";
+import type { TransactionKey } from "../../../runtime/values/index.ts";
 import { together, type KeyedSubmits, type UsedKey } from "./keyed.ts";
 
 /** How long a transaction waits for answers that it does not rely on. */

@@ -1,9 +1,9 @@
 /** Drizzle: on a service's own PostgreSQL, and through a SQLite participant. */
 
-import { factsOf, sqlite } from "../runtime/sql/index.ts";
-import type { Parameters } from "../runtime/values/index.ts";
-import { checkBranch, noOwnTransaction, proxyRows, withBuffers, type OrmBranch, type ProxyQuery } from "./branch.ts";
-import { nesting, propertyOf, type EndingGuard } from "./endings.ts";
+import { factsOf, sqlite } from "../../runtime/sql/index.ts";
+import type { Parameters } from "../../runtime/values/index.ts";
+import { checkBranch, noOwnTransaction, proxyRows, withBuffers, type OrmBranch, type ProxyQuery } from "../branch.ts";
+import { nesting, propertyOf, type EndingGuard } from "../endings.ts";
 import {
   joinThrough,
   type Orm,
@@ -11,8 +11,8 @@ import {
   type RowsResult,
   type TicketHeader,
   type WithTicketOptions,
-} from "./join.ts";
-import { boundQuery, clientOf } from "./packages/drizzle.ts";
+} from "../join.ts";
+import { boundQuery, clientOf } from "../packages/drizzle.ts";
 
 interface DrizzleTransaction {
   execute(query: string): PromiseLike<unknown>;

@@ -3,9 +3,9 @@
  * after a conflict. But a request that kills its worker would do so in each run, so the reruns are counted. Nothing here is durable.
  */
 
-import type { Cause } from "../../protocols/index.ts";
-import type { Scheduler } from "../../runtime/engine/index.ts";
-import type { Session } from "./sessions.ts";
+import type { Cause } from "../../../protocols/index.ts";
+import type { Scheduler } from "../../../runtime/engine/index.ts";
+import type { Session } from "../sessions.ts";
 
 const MOST_RERUNS = 3;
 /** How long an accident counts for the next attempt. Slower attempts do little harm, and end at their timeout. */

@@ -3,9 +3,9 @@
  * at the vote; or here, and then the commit needs it to have left. Like sessions, nothing here is durable.
  */
 
-import type { Cause, NodeId } from "../../protocols/index.ts";
-import type { Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import type { Cause, NodeId } from "../../../protocols/index.ts";
+import type { Scheduler } from "../../../runtime/engine/index.ts";
+import { NemconError } from "../../../runtime/errors/index.ts";
 import {
   accidentIn,
   checkTicket,
@@ -21,13 +21,13 @@ import {
   withoutTickets,
   type BranchOperation,
   type TicketOperation,
-} from "../../runtime/values/index.ts";
+} from "../../../runtime/values/index.ts";
 import { Accidents } from "./accidents.ts";
 import { LocalTurns, STUCK_TURN } from "./local-turns.ts";
-import type { ExecutedWork, Session, Sessions } from "./sessions.ts";
+import type { ExecutedWork, Session, Sessions } from "../sessions.ts";
 import { CALLER, localControl, SharedBranch } from "./shared-branch.ts";
 import { SessionSharing } from "./sharing.ts";
-import { UNUSED_SPARE } from "./status.ts";
+import { UNUSED_SPARE } from "../status.ts";
 
 export interface GivenTicket {
   readonly hash: string;

@@ -1,8 +1,8 @@
 /** Sequelize, with the dialect `postgres`. */
 
-import { insertInSavepoints } from "./find-or-create.ts";
-import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "./join.ts";
-import { connectionOf, isFinished, parentOf, WITHOUT_SEARCH_PATH } from "./packages/sequelize.ts";
+import { insertInSavepoints } from "../find-or-create.ts";
+import { joinThrough, type Orm, type OrmWork, type TicketHeader, type WithTicketOptions } from "../join.ts";
+import { connectionOf, isFinished, parentOf, WITHOUT_SEARCH_PATH } from "../packages/sequelize.ts";
 
 /** With all of Sequelize's signatures, since the compiler pairs overloads from the last one. */
 interface Sequelize<Db, Options> {
