@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Client, Transaction } from "../../client/index.ts";
+import type { EnlistedService } from "../../orm/index.ts";
 import type { ContractCase } from "./cases.ts";
 import { callPuppet, type Answer, type Puppet } from "./puppet.ts";
 
@@ -11,6 +12,8 @@ export interface Stage {
   readonly participant: string;
   /** Whether transactions begin with the option `shared`. */
   readonly isShared: boolean;
+  /** Begins the transactions with their first ticket, and lets the callee answer early. Default: the client begins them. */
+  readonly caller?: Pick<EnlistedService, "transact"> | undefined;
   /** How many sessions wait for a lock. @param quietMs for how long the latest step has been allowed */
   countWaiters(quietMs: number): Promise<number>;
 }
@@ -139,18 +142,21 @@ class Actor {
 
   async withTicket(calls: readonly number[] | undefined): Promise<Played> {
     await this.turns.until(this.steps[0]!.at);
+    const { client, caller, participant, isShared } = this.stage;
     const decision = this.steps.find(({ text }) => text === "commits" || text === "aborts");
     const work = async (tx: Transaction) => {
       this.played.runs += 1;
       this.played.answers = [];
       const branch = tx.on(this.stage.participant);
-      if (calls === undefined) await this.call(this.requests[0]!, (url, init) => branch.fetch(url, init));
+      if (caller !== undefined && (calls ?? []).every((ticket, at) => ticket === at + 1))
+        await this.callInOrder(() => ({}));
+      else if (calls === undefined) await this.call(this.requests[0]!, (url, init) => branch.fetch(url, init));
       else await this.callWithTicketsAhead(tx, calls, []);
       await this.turns.until(decision?.at);
       if (decision?.text === "aborts") throw new Error(PLANNED_ABORT);
     };
-    const { client, participant, isShared } = this.stage;
-    const outcome = await client.transact(work, isShared ? { shared: [participant] } : {}).then(
+    const options = { ...(isShared && { shared: [participant] }), ...(caller && { tickets: [participant] }) };
+    const outcome = await (caller ?? client).transact(work, options).then(
       (ended) => (ended.kind === "aborted" ? `${ended.reason} ${ended.detail}` : ended.kind),
       (error: Error) => error.message,
     );
@@ -162,9 +168,13 @@ class Actor {
       return tx
         .on(this.stage.participant)
         .invite((ticket) => this.callWithTicketsAhead(tx, order, [...tickets, ticket]));
+    return this.callInOrder((at) => ({ "nemcon-ticket": tickets[order[at]! - 1]! }));
+  }
+
+  private async callInOrder(headersOf: (at: number) => Record<string, string>): Promise<void> {
     this.failure = null;
     for (const [at, request] of this.requests.entries()) {
-      const headers = { "nemcon-ticket": tickets[order[at]! - 1]! };
+      const headers = headersOf(at);
       const response = await this.call(request, (url, init) => fetch(url, { ...init, headers }));
       this.failure = response.headers.get("nemcon-failure");
       if (!response.ok) throw new Error(`The call has answered ${response.status}.`);

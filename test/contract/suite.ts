@@ -11,7 +11,7 @@ import { shared } from "../orm/shared.ts";
 import { isPostgres, type ServerKind } from "../support/database-servers.ts";
 import { outboxDefinition } from "../support/outbox.ts";
 import { rules, type ContractCase, type Implementation } from "./cases.ts";
-import { PLANNED_ABORT, play, requestsOf, type Played } from "./play.ts";
+import { PLANNED_ABORT, play, requestsOf, type Played, type Stage } from "./play.ts";
 import type { Puppet } from "./puppet.ts";
 
 export const TABLES = {
@@ -62,10 +62,15 @@ export function sharedStages(kind: ServerKind) {
       const [judge, puppet] = await Promise.all([judgeOf(kind, url), start(url, { client, participant }, served.url)]);
       const number = async (sql: string) => Number((await judge.rows(sql))[0]?.[0]);
       const countWaiters = () => number(WAITERS[kind === "newest-postgres" ? "postgres" : kind]);
-      const run = async (given: ContractCase, joined: readonly number[], isShared = false) => {
+      const run = async (
+        given: ContractCase,
+        joined: readonly number[],
+        isShared = false,
+        caller?: Stage["caller"],
+      ) => {
         for (const sql of [...Object.keys(TABLES).map((table) => `DELETE FROM ${table}`), ...ROWS])
           await judge.rows(sql);
-        const played = await play({ puppet, client, participant, isShared, countWaiters }, given, joined);
+        const played = await play({ puppet, client, participant, isShared, caller, countWaiters }, given, joined);
         while (!served.isIdle()) await delay(1);
         const holds = async () => (await number(`SELECT ${given.holds ?? "true"}`)) === 1;
         if ("outbox" in flags)

@@ -19,10 +19,11 @@ import { ExternalCluster, until } from "./cluster.ts";
 import { sharedOrms, type Untyped } from "./enlist/servers.ts";
 
 const ADD = "UPDATE account SET balance = balance + 1 WHERE id = 1";
-/** PostgreSQL can't prepare this, and no statement shows that. */
+/** PostgreSQL can't prepare this, and neither the statement nor the catalog shows that. */
 const TEMPORARY = "SELECT scratch()";
-const SCRATCH =
-  "CREATE FUNCTION scratch() RETURNS void LANGUAGE plpgsql AS 'BEGIN CREATE TEMPORARY TABLE s (id int); END'";
+const SCRATCH = `CREATE FUNCTION scratch() RETURNS void LANGUAGE plpgsql AS $$
+  BEGIN EXECUTE 'CREATE TE' || 'MP TABLE s (id int)'; END $$`;
+const functionWith = (body: string) => `CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$ BEGIN ${body}; END $$`;
 /** A service that does not wait for its PREPARE has gone on by then. One that waits passes however long it takes. */
 const SLOW_MS = 100;
 const ignore = (): undefined => undefined;
@@ -191,9 +192,23 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
   test.for<[string, Shape, string[]]>([
     ["is serializable", { caller: SERIALIZABLE, callee: SERIALIZABLE }, ["orders", "stock"]],
     ["has a deferrable constraint", { schema: "CREATE TABLE d (id int UNIQUE DEFERRABLE)" }, ["orders", "stock"]],
+    ["may reach a function that notifies", { schema: functionWith("NOTIFY jobs") }, ["orders", "stock"]],
+    ["may reach a temporary table", { schema: functionWith("CREATE TEMP TABLE s ()") }, ["orders", "stock"]],
     ["is that of a callee with a client", { callee: "with a client" }, ["stock"]],
   ])("a PREPARE is awaited if its part %s", async ([, shape, waiting]) => {
     expect(await (await setUp(shape)).whoWaits()).toEqual(expect.arrayContaining(waiting));
+  });
+
+  test.for([
+    "SELECT 1 FROM pg_catalog.pg_notify('jobs', '')",
+    "SELECT pg_export_snapshot() WHERE false",
+    "SELECT 1 AS temp",
+  ])("a callee awaits its PREPARE after %s", async (sql) => {
+    const { stock, call, order } = await setUp();
+    stock.tap.hold = (trip) => (isPrepare(trip) ? sleep(SLOW_MS) : undefined);
+    let hasAwaited = false;
+    await order(() => call(sql).finally(() => (hasAwaited = stock.tap.trips.findLast(isPrepare)?.received !== "")));
+    expect(hasAwaited).toBe(true);
   });
 
   test("a caller with a second pool awaits its PREPAREs", async () => {

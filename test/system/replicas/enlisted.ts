@@ -28,11 +28,14 @@ export async function enlistedServices({ poolOf }: Cluster, client: Client) {
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const services = { [origin]: "stock" };
   const orders = patchingHttp(() => enlist(pools.orders, { client, participant: "orders", services }));
+  let count = 0;
+  // With its tickets from the begin, an order overlaps its PREPAREs.
+  const optionsOfNext = () => ((count += 1) % 4 === 0 ? {} : { tickets: ["orders", "stock"] });
   return (id: string) =>
     orders.transact(async () => {
       await pools.orders.query(INSERT, [id]);
       await orders.send("placed", id);
       const response = await fetch(`${origin}/${id}`, { method: "POST" });
       if (!response.ok) throw new Error(`The stock service answered ${response.status}.`);
-    });
+    }, optionsOfNext());
 }

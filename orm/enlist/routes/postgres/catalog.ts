@@ -13,6 +13,8 @@ export interface EndOfTransaction {
   readonly sessionSettings: readonly string[];
   /** The identity of the database, which its physical replicas share. */
   readonly database: string;
+  /** Present if a function may do what PostgreSQL can't prepare, such as using a temporary table. */
+  readonly hasUnpreparableCode?: true;
   /** null: no participant has created the functions that record notifications. */
   readonly notifications: NotificationRecording | null;
 }
@@ -31,6 +33,9 @@ SELECT 'function', prosrc FROM pg_proc o JOIN pg_namespace n ON n.oid = pronames
   WHERE ${OF_USERS} AND prosrc ~* 'set_config|set[[:space:]]+(local|session|search_path|role|[[:alnum:]_]+[.])'
 UNION ALL
 (SELECT 'notifier', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace WHERE ${OF_USERS} AND ${NOTIFIES} LIMIT 1)
+UNION ALL
+(SELECT 'unpreparable', '' FROM pg_proc o JOIN pg_namespace n ON n.oid = pronamespace
+  WHERE ${OF_USERS} AND prosrc ~* '[[:<:]](temp|temporary|pg_temp|listen|unlisten|hold|pg_export_snapshot|pg_(try_)?advisory_lock)[[:>:]]' LIMIT 1)
 UNION ALL
 SELECT 'recording', '' FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace WHERE proname = 'notification_survey'
   AND nspname = 'nemcon_notify' AND has_schema_privilege(n.oid, 'USAGE') AND proacl::text ~ '[{,]=X'
@@ -73,6 +78,7 @@ function fromRows(rows: readonly string[][]): EndOfTransaction {
   return {
     sessionSettings: [...new Set([...lasting, ...named])],
     database: of("database").join(),
+    ...(of("notifier").length + of("unpreparable").length > 0 && { hasUnpreparableCode: true }),
     notifications: of("recording").length === 0 ? null : new NotificationRecording(),
     deferAgain: deferred.length + immediate.length === 0 ? null : deferAgain,
     // The characteristics of a transaction can't be set back.

@@ -1,5 +1,6 @@
 /** A pool's PREPAREs whose answers nobody waits for: a caller's beside its commit, a callee's beside its response (protocols §A.23). */
 
+import type { StatementFacts } from "../../../../runtime/sql/index.ts";
 import type { OtherParts } from "../../../other-parts.ts";
 import { warnOnce } from "../../../warnings.ts";
 import { isOutage, markOutage } from "../../core/outage.ts";
@@ -14,7 +15,18 @@ export interface EndingPart {
   readonly others: OtherParts | null;
   readonly secondCall: Pick<SecondCall, "canShare">;
   readonly level: string | undefined;
-  readonly schema: Pick<EndOfTransaction, "deferAgain">;
+  readonly schema: Pick<EndOfTransaction, "deferAgain" | "hasUnpreparableCode">;
+}
+
+/** A column of such a name only costs the overlap. A session's advisory lock fails beside the transaction's lock of its key. */
+const UNPREPARABLE = [
+  ["temp", "temporary", "pg_temp", "hold", "pg_export_snapshot"],
+  ["notify", "pg_notify", "listen", "unlisten", "pg_advisory_lock", "pg_try_advisory_lock"],
+].flat();
+
+/** Whether a statement may do what PostgreSQL can't prepare. Its request then has to hear that error before it answers. */
+export function mayBeUnpreparable({ names }: StatementFacts): boolean {
+  return UNPREPARABLE.some((name) => names.has(name));
 }
 
 export class OverlappedPrepares {
@@ -23,8 +35,8 @@ export class OverlappedPrepares {
 
   /** @returns the statements that have to precede the PREPARE if it is not awaited; null: it has to be */
   checksBefore({ scope, ticket, others, secondCall, level, schema }: EndingPart): readonly string[] | null {
-    const mayFailForData = level === "serializable" || schema.deferAgain !== null;
-    if (ticket === null || mayFailForData || this.hasFailed) return null;
+    const mayFail = level === "serializable" || schema.deferAgain !== null || schema.hasUnpreparableCode === true;
+    if (ticket === null || mayFail || this.hasFailed) return null;
     const isCaller = scope.ticket === null;
     // A callee that can share a session looks for other parts after its PREPARE.
     if (!isCaller && secondCall.canShare) return null;

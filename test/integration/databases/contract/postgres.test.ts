@@ -1,9 +1,12 @@
 /** The contract on Node's two routes over PostgreSQL. */
 
+import { Pool } from "pg";
 import { describe } from "vitest";
+import { enlist } from "../../../../orm/index.ts";
 import { pgPuppet } from "../../../contract/puppets/node.ts";
 import { testRaces } from "../../../contract/races.ts";
 import { describeContract, sharedStages } from "../../../contract/suite.ts";
+import { patchingHttp } from "../../../orm/globals.ts";
 import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 
@@ -15,6 +18,18 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       const stage = stages(route, (url, caller) => pgPuppet(url, { route, ...caller }));
       describeContract(stage, route);
       testRaces(stage, route);
+    });
+
+    describe("the route own with overlapped PREPAREs", () => {
+      const stage = stages("early", (url, caller) => pgPuppet(url, { route: "own", ...caller }));
+      const overlapping: typeof stage = () => {
+        const { client, participant, puppet, run } = stage();
+        const services = { [puppet.origin]: participant };
+        const enlisted = () => patchingHttp(() => enlist(new Pool(), { client, participant, services }));
+        return { ...stage(), run: (given, joined) => run(given, joined, false, enlisted()) };
+      };
+      describeContract(overlapping, "own");
+      testRaces(overlapping, "own");
     });
 
     describe("the branch route by shared tickets", () => {
