@@ -1,8 +1,9 @@
 /** How a participant waits for parts whose PREPARE is under way (protocols §A.23). */
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { awaitClosing, withClosingRead } from "../../../../participant/resources/external/closing.ts";
 import type { PartState } from "../../../../participant/resources/external/part-states.ts";
+import { WithTickets } from "../../../../participant/resources/external/tickets.ts";
 import { packWork, unpackWork, withHeading } from "../../../../runtime/values/index.ts";
 
 /** @param kindsAt what the look with this number finds */
@@ -71,4 +72,75 @@ test("the bytes of packing 8 stay as they are", () => {
   ]);
   expect(unpackWork(Buffer.from("0700", "hex"))).toMatchObject({ heading: { kind: "closing" }, operations: [] });
   expect(unpackWork(Buffer.from("00010904016800", "hex")).operations).toEqual([awaiting]);
+});
+
+describe("a branch with closing parts", () => {
+  /** @param kindsAt what the look with this number finds of each part that it asks for */
+  async function withParts(hashes: string[], kindsAt: (look: number, id: string) => string) {
+    const server = { claim: {}, looks: [] as string[], onPause: (): unknown => undefined };
+    const database = new WithTickets({
+      database: { end: async (_: string, did: string) => ({ did }) } as never,
+      store: {
+        claim: async () => server.claim,
+        give: async () => null,
+        look: async (ids: string[]) => {
+          const number = server.looks.push(ids.join());
+          return ids.map((id) => ({ kind: kindsAt(number, id) }));
+        },
+        withdraw: async () => "withdrawn",
+        watch: () => undefined,
+      } as never,
+      scheduler: { after: (_, run) => (void Promise.resolve(server.onPause()).then(run), { cancel: () => undefined }) },
+    });
+    const call = { transaction: "t", began: 0, mayWait: true };
+    const tell = (act: "give" | "await", hash: string) =>
+      database.execute({
+        ...call,
+        request: { act: "work", item: 0, work: Uint8Array.of() },
+        operations: [{ kind: "ticket", act, hash, failure: "" }],
+      });
+    const vote = (more: object, request: object = {}) =>
+      database.execute({ ...call, ...more, request: { act: "prepare", work: null, ...request }, operations: [] });
+    for (const hash of hashes) await tell("give", hash);
+    return { database, server, tell, vote };
+  }
+  const CLOSING = { isClosing: true };
+  const preparedAt = (number: number) => (look: number) => (look < number ? "working" : "prepared");
+
+  test("leaves its look for later only under two-phase commit", async () => {
+    const { database, server, vote } = await withParts(["a"], preparedAt(3));
+    expect([await vote(CLOSING, { mayBeLast: true }), server.looks]).toMatchObject([{ awaitsLook: true }, []]);
+    expect([await database.look("t"), server.looks.length]).toEqual([null, 3]);
+    const other = await (await withParts(["a"], preparedAt(3))).vote(CLOSING);
+    expect([other, "awaitsLook" in other]).toMatchObject([{ vote: "yes" }, false]);
+  });
+
+  test.for<[object, string, boolean, string, boolean]>([
+    [{}, "working", false, "NOT_JOINED", false],
+    [{}, "gone", true, "NOT_JOINED", false],
+    [CLOSING, "working", false, "NOT_JOINED", true],
+    [CLOSING, "rolled-back", false, "NOT_JOINED", false],
+    [CLOSING, "gone", true, "BRANCH_LOST", false],
+  ])("with %j, a part that is %s, and a restart %s votes %s", async ([more, kind, restarts, reason, hasWaited]) => {
+    const { server, vote } = await withParts(["a", "b"], (_, id) => (id === "t/1" ? "prepared" : kind));
+    if (restarts) server.claim = {};
+    const no = (await vote(more)) as { reason: string; detail: string };
+    expect([no.reason, no.detail.includes("has waited")]).toEqual([reason, hasWaited]);
+  });
+
+  test.for(["its abort", "the participant's end"])("stops waiting at %s", async (what) => {
+    const { database, server, vote } = await withParts(["a"], () => "working");
+    server.onPause = () => (what === "its abort" ? database.end("t", "abort") : database.close());
+    await vote(CLOSING);
+    expect(server.looks).toHaveLength(4);
+  });
+
+  test.for<[(look: number) => string, boolean]>([
+    [preparedAt(5), true],
+    [() => "working", false],
+    [() => "unused", true],
+  ])("waits for one ticket's part, and leaves all other states to the vote: %#", async ([kindsAt, ok]) => {
+    const { server, tell } = await withParts(["a", "b"], kindsAt);
+    expect([await tell("await", "b"), new Set(server.looks)]).toMatchObject([{ ok }, new Set(["t/2"])]);
+  });
 });
