@@ -28,9 +28,9 @@ const found: readonly Found[] = [
   ["star-ignored", "client truth", 618_481, 25],
   ["acceptance-without-promise", "collected once, no alarm", 10_784, 9],
   ["vote-after-promise", "collected once, no alarm", 12_627, 9],
-  ["yes-without-look", "commit validity", 22_581, 9],
-  ["yes-before-record", "commit validity", 48_826, 10],
-  ["ordinary-record-ahead", "commit validity", 44_544, 10],
+  ["yes-without-look", "commit validity", 22_581, 8],
+  ["yes-before-record", "commit validity", 48_826, 9],
+  ["ordinary-record-ahead", "commit validity", 44_544, 9],
   ["acts-before-reading", "agreement", 34_465, 10],
   ["refused-prepare-runs-later", "collected once, no alarm", 3895, 7],
 ];

@@ -262,17 +262,21 @@ test("a participant's name goes to the standby that reaches more, and not to one
   expect([first.events, first.logged.warn]).toEqual([["serve a", "close a"], [{ name: "a", lacked: ["peer"] }]]);
 });
 
-test.each([
-  { end: "stops", leases: 16 / 15 },
-  { end: "dies", leases: 1 / 15 },
-])("a standby that reaches no more still takes over from a holder that $end", async ({ end, leases }) => {
+test("a standby that knows that it can't serve leaves a free name to others for a lease", async () => {
+  const { start, until } = replicasOf("participant");
+  const [first, hindered] = [await start(), await start({ isHindered: () => true })];
+  await first.close();
+  expect(await until(() => hindered.replica.own !== null)).toBe(16 / 15);
+});
+
+test.each(["stops", "dies"])("a standby that reaches no more takes over at once from a holder that %s", async (end) => {
   const { start, runFor, until } = replicasOf("participant");
   const [first, second] = [await start(), await start()];
   first.lacks = second.lacks = ["peer"];
   await runFor(0.6);
   if (end === "stops") await first.close();
   else first.process.kill();
-  expect(await until(() => second.replica.own !== null)).toBe(leases);
+  expect(await until(() => second.replica.own !== null)).toBe(1 / 15);
 });
 
 async function cutOffCoordinator() {

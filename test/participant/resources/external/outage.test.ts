@@ -2,18 +2,22 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import { ExternalResource } from "../../../../participant/resources/external/resource.ts";
+import type { ResourceResult } from "../../../../protocols/index.ts";
 import type { ResourceCall, ResourceHost } from "../../../../runtime/engine/index.ts";
 import { systemScheduler } from "../../../../runtime/node/system.ts";
 
 afterEach(() => void vi.useRealTimers());
 
-async function open() {
+const NO = { kind: "prepared", vote: "no", reason: "VOTED_NO", detail: "" } as const;
+
+async function open(result: ResourceResult = NO) {
   vi.useFakeTimers();
   const database = { lists: true, ends: true, forgets: true, endings: [] as number[] };
   const answer = async <T>(works: boolean, value: T): Promise<T> => (works ? value : Promise.reject(new Error("503")));
   const resource = new ExternalResource({
     database: {
-      execute: () => answer(true, { kind: "prepared", vote: "no", reason: "VOTED_NO", detail: "" } as const),
+      execute: () => answer(true, result),
+      look: () => answer(false, null),
       cancel: () => undefined,
       end: (_, did) => (database.endings.push(Date.now()), answer(database.ends, { did })),
       prepared: () => answer(database.lists, []),
@@ -39,10 +43,10 @@ async function open() {
       request: { act: "prepare", work: null },
     } as unknown as ResourceCall;
     for (;;) {
-      const [result] = resource.execute([call]);
+      const [answered] = resource.execute([call]);
       resource.send();
       await vi.advanceTimersByTimeAsync(0);
-      if (result && "reason" in result) return result.reason;
+      if (answered && "reason" in answered) return answered.reason;
     }
   };
   return { database, resource, vote };
@@ -81,4 +85,17 @@ test("marks that can't be deleted stop no branch", async () => {
   database.forgets = false;
   await vi.advanceTimersByTimeAsync(3_000);
   expect(await vote()).toBe("VOTED_NO");
+});
+
+test("a look that gets no answer fails", async () => {
+  const none = new Uint8Array(0);
+  const { resource } = await open({ kind: "prepared", vote: "yes", redo: none, result: none, awaitsLook: true });
+  const ask = (request: object) => resource.execute([{ transaction: "t", request } as ResourceCall]);
+  ask({ act: "prepare", work: null });
+  resource.send();
+  await vi.advanceTimersByTimeAsync(0);
+  expect([...ask({ act: "prepare", work: null }), ...ask({ act: "look" })]).toMatchObject([
+    { awaitsLook: true },
+    { kind: "looked", failure: { reason: "RESOURCE_FAILED", detail: expect.stringContaining("503") } },
+  ]);
 });
