@@ -219,6 +219,16 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
     expect(await whoWaits(() => pool.query(ADD).then(() => call()))).toContain("orders");
   });
 
+  test("a callee that reads through a second pool awaits its PREPARE", async () => {
+    const { stock, site, whoWaits } = await setUp();
+    const replica = new Pool({ connectionString: stock.bank.url });
+    onTestFinished(() => replica.end());
+    enlist(replica);
+    site.listener = (request, response) =>
+      stock.middleware(request, response, () => replica.query("SELECT 1").then(() => response.end()));
+    expect(await whoWaits()).toContain("stock");
+  });
+
   test("a caller throws the error of its PREPARE, also the first time, and then awaits them", async () => {
     const { orders, call, order, balances, whoWaits } = await setUp();
     for (const _ of [1, 2])
@@ -274,7 +284,11 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
     const shop = await setUp();
     const { [name]: service, stock, site, call, order, balances, voting } = shop;
     const ended = Promise.withResolvers<unknown>();
-    const follow = () => service.afterDecision(ended.resolve);
+    let lateWork: Promise<unknown> | undefined;
+    const follow = (): void => {
+      service.afterDecision(ended.resolve);
+      lateWork = ended.promise.then(() => service.pool.query("SELECT 1"));
+    };
     const { listener } = site;
     if (name === "stock")
       site.listener = (request, response) =>
@@ -288,6 +302,7 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
       "committed",
       [101, 101],
     ]);
+    await lateWork;
     site.listener = listener;
     // The connection's failure is not the work's fault.
     const releaseNext = service.holdPrepare();
