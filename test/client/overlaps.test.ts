@@ -51,3 +51,29 @@ test.each([
   for (const ticket of alone) overlaps.noteAnswer(ticket, true);
   expect([overlaps.closeBesideCommit("a"), overlaps.isClosing]).toEqual([closes, closes]);
 });
+
+test.each([
+  ["NOT_JOINED", "a", true, true],
+  ["NOT_JOINED", "b", true, true],
+  ["NOT_JOINED", "b", false, false],
+  ["NOT_JOINED", "c", true, false],
+  ["CONSTRAINT", "b", true, false],
+] as const)(
+  "%s at %s, where the early callee is alone: %s, may be retried: %s",
+  (reason, participant, isAlone, retryable) => {
+    const overlaps = afterSending([ticketOf("a"), ticketOf("b")]);
+    overlaps.askCallee("b");
+    overlaps.noteAnswer("b", isAlone);
+    overlaps.closeBesideCommit("a");
+    const outcome = {
+      kind: "aborted",
+      transaction: "t",
+      reason,
+      participant,
+      detail: "why",
+      retryable: false,
+    } as const;
+    const passing = { retryable, isUnavailable: true, detail: expect.stringMatching(/PREPARE.*why$/) };
+    expect(overlaps.explained(outcome)).toEqual({ ...outcome, ...(retryable && passing) });
+  },
+);

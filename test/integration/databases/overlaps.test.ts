@@ -160,7 +160,7 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
   test("a vote gives up a part that stays closing, and that part is rolled back when its PREPARE arrives", async () => {
     const { stock, order, balances } = await setUp();
     const release = stock.holdPrepare();
-    expect(await order()).toMatchObject(notJoined("The participant has waited 2 s"));
+    expect(await order()).toMatchObject({ ...notJoined("The participant has waited 2 s"), retryable: true });
     release();
     await until("the PREPARE has arrived", stock.hasPrepared);
     await until(
@@ -312,6 +312,20 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
     expect((await next).kind).toBe("committed");
   });
 
+  test("a callee that loses its connection before its PREPARE arrives warns, and its caller may retry", async () => {
+    const { stock, order, balances, voting } = await setUp();
+    const warnings = watchWarnings();
+    const release = stock.holdPrepare();
+    const outcome = order();
+    await voting("stock");
+    const isJoined = "datname = current_database() AND state = 'idle in transaction'";
+    await stock.bank.sql(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE ${isJoined}`);
+    expect(await outcome).toMatchObject({ ...notJoined("had sent its PREPARE"), retryable: true, isUnavailable: true });
+    release();
+    await expect.poll(warnings).toEqual([expect.stringMatching(/^NEMCON_LATE_FAILURE .*commits only if/)]);
+    expect(await balances()).toEqual([100, 100]);
+  });
+
   test("only the call with the last of the begin's tickets may be answered early, as the only one of its participant", async () => {
     const { orders, asked, call, order } = await setUp({ callee: { independentCalls: true } });
     const read = () => call("SELECT 1");
@@ -340,7 +354,7 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
     const gateway: RequestListener = (_, response) => ((site.listener = listener), response.end());
     for (const work of [call, () => call().then(() => call())]) {
       site.listener = gateway;
-      expect(await order(work)).toMatchObject(notJoined("Nobody joined with ticket 1"));
+      expect(await order(work)).toMatchObject({ ...notJoined("Nobody joined with ticket 1"), retryable: false });
     }
     expect(await balances()).toEqual([100, 100]);
   });

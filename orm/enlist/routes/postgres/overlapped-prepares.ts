@@ -51,11 +51,14 @@ export class OverlappedPrepares {
       (thrown: Error) => {
         const isOfConnection = isOutage(markOutage(thrown));
         this.hasFailed ||= !isOfConnection;
+        const effect = isOfConnection
+          ? "Its transaction commits only if the database has prepared it."
+          : "Its transaction aborts, and this pool now prepares before it answers.";
         // A caller throws the error itself.
-        if (scope.ticket !== null && !isOfConnection)
+        if (scope.ticket !== null)
           warnOnce(
             "NEMCON_LATE_FAILURE",
-            `A request's PREPARE has failed after its response, so its transaction aborts. This pool now prepares before it answers. ${thrown.message}`,
+            `A request's PREPARE has failed after its response. ${effect} The cause: ${thrown.message}`,
           );
         return thrown;
       },
