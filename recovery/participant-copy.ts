@@ -152,6 +152,7 @@ class Comparison {
 
 /** How long to wait for a coordinator that has just started and waits for its journal to be confirmed. */
 const CONFIRMED_MS = 10_000;
+const AGAIN_MS = 50;
 
 /**
  * Asks a coordinator for the state of a transaction. Returns null where it doesn't know the transaction or may not
@@ -160,7 +161,7 @@ const CONFIRMED_MS = 10_000;
  *
  * @param untilMs the end of the wait for that, in terms of `performance.now()`
  */
-async function known(
+export async function known(
   coordinator: Pick<TransactionService, "get">,
   caller: Caller,
   transaction: string,
@@ -172,9 +173,12 @@ async function known(
     if (!NemconError.is(thrown)) throw thrown;
     const { reason, retryAfterMs } = thrown;
     if (reason === "UNKNOWN_TRANSACTION" || reason === "NOT_MINE" || reason === "RECORD_LOST") return null;
-    if (reason !== "NOT_CONFIRMED") throw thrown;
-    if (performance.now() > untilMs) return null;
-    await setTimeout(retryAfterMs ?? 0, null, caller.signal === null ? {} : { signal: caller.signal });
+    const isLate = performance.now() > untilMs;
+    // A replica learns only at its next look at the store that the transaction's coordinator serves again.
+    const isPassing = reason === "JOURNAL_UNAVAILABLE" && !isLate;
+    if (reason !== "NOT_CONFIRMED" && !isPassing) throw thrown;
+    if (isLate) return null;
+    await setTimeout(retryAfterMs ?? AGAIN_MS, null, caller.signal === null ? {} : { signal: caller.signal });
     return known(coordinator, caller, transaction, untilMs);
   }
 }
