@@ -136,3 +136,15 @@ test("a holder checks three times in a lease, one check at a time, and only for 
   await nextTurn();
   expect([check.mock.calls.length, holder.lacking]).toEqual([7, []]);
 });
+
+test("a standby knows for two leases what a holder has said that it lacks", async () => {
+  const lacks = { holder: "ab", standby: "ab" };
+  const { standby, isDueWithin } = pair(lacks);
+  expect(standby.lackedBy("secret")).toEqual([]);
+  await isDueWithin(1);
+  lacks.holder = "";
+  await isDueWithin(1.5);
+  expect(standby.lackedBy("secret")).toEqual(["a", "b"]);
+  await isDueWithin(1);
+  expect(standby.lackedBy("secret")).toEqual([]);
+});
