@@ -2872,6 +2872,10 @@ definitions:
     transaction: string
     redo: Uint8Array
     isBound: boolean
+    vote?:
+      protocol: "'2pc' | '2pc-presumed-commit' | '2pc-presumed-nothing' | '3pc' | '3pc-plain' | 'paxos-commit' | 'paxos-commit-fast'"
+      participants:
+        (item): string
   PrismaOperation:
     operation: string
     args: unknown
