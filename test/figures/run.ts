@@ -1,7 +1,7 @@
 /**
  * `npm run figures -- FOLDER`: runs each benchmark whose JSON the folder lacks, and then writes the tables of the README and
- * of the manual. All runs take about an hour, and need a quiet machine with PostgreSQL, a JDK and Maven. With `tpcc`,
- * `outbox` or `application` after the folder, it runs and writes only those.
+ * of the manual. All runs take about an hour, and need a quiet machine with PostgreSQL, a JDK and Maven. With `production`,
+ * `tpcc`, `outbox` or `application` after the folder, it runs and writes only those.
  */
 
 import { execFileSync } from "node:child_process";
@@ -17,7 +17,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const chosen = process.argv.slice(3);
 const isPartial = chosen.length > 0;
 if (process.argv.length < 3 || chosen.some((name) => !(name in SINGLE_BLOCKS)))
-  throw new Error("Name a folder for the runs: npm run figures -- FOLDER [tpcc] [outbox] [application]");
+  throw new Error("Name a folder for the runs: npm run figures -- FOLDER [production] [tpcc] [outbox] [application]");
 const folder = resolve(process.argv[2]!);
 mkdirSync(folder, { recursive: true });
 

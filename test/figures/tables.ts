@@ -206,6 +206,11 @@ function headlineTable({ production, postgres, tpcc }: Reports): string {
 
 /** The blocks that need only the run of the same name. */
 export const SINGLE_BLOCKS = {
+  production: ({ production }: Reports) => [
+    sectionOf(productionReporter.outline(production)),
+    figuresOf(production),
+    `The network added ${production.addedRoundTripMs.toFixed(1)} ms to a round trip.`,
+  ],
   tpcc: ({ tpcc }: Reports) => [sectionOf(tpccReporter.outline(tpcc)), figuresOf(tpcc)],
   outbox: ({ outbox }: Reports) => [figuresOf(outbox)],
   application: ({ application }: Reports) => [figuresOf(application, /^(sqlite|part|proxy)-/)],
@@ -221,12 +226,11 @@ export function singleBlocksOf(reports: Reports): Record<string, string> {
 
 export function blocksOf(reports: Reports): Record<string, string> {
   const { faults, regions, ...runs } = reports;
-  const { production, shop, events, postgres, sqlite, pair, replicas, log } = runs;
-  const network = `The network added ${production.addedRoundTripMs.toFixed(1)} ms to a round trip.`;
+  const { shop, events, postgres, sqlite, pair, replicas, log } = runs;
   const blocks = {
     origin: [`The figures are of ${originOf(Object.values(runs))}.`],
     headline: [headlineTable(reports)],
-    production: [sectionOf(productionReporter.outline(production)), figuresOf(production), network],
+    production: SINGLE_BLOCKS.production(reports),
     shop: [figuresOf(shop)],
     shopRows: [sectionOf(shopOutline(shop))],
     events: [figuresOf(events)],

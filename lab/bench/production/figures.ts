@@ -22,8 +22,8 @@ const RATE = { words: "commits a second", of: ({ perSecond }: ShopTotals): numbe
 const LATENCY = { words: "p50", of: ({ latencyMs }: ShopTotals): number => latencyMs.p50 };
 const FIGURES = [
   { situation: "random", ...RATE, goal: atLeast(0.5) },
-  { situation: "hot", ...RATE, goal: atLeast(0.55) },
-  { situation: "latency", ...LATENCY, goal: atMost(1.7) },
+  { situation: "hot", ...RATE, goal: atLeast(0.62) },
+  { situation: "latency", ...LATENCY, goal: atMost(1.3) },
 ] as const;
 
 export const productionReporter: Reporter<ProductionResults> = { checks, figures, outline };
