@@ -69,8 +69,8 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     if (way.includes("crash"))
       await cluster
         .stop("a")
-        .then(primary().kill)
-        .then(primary().start)
+        .then(() => primary().kill())
+        .then(() => primary().start())
         .then(() => cluster.serve("a"));
     const steps = pageOf("docs/use/databases.md#the-binary-log")("mysqldump");
     const dumped = terminal.run(steps.replaceAll(/shop(?!\.)/g, database));
