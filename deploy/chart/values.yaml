@@ -1,12 +1,13 @@
-# docs/operate/kubernetes.md has every command.
+# docs/operate/kubernetes.md and README.md have every command.
 
 # The image of deploy/Dockerfile, with its tag.
 image: ""
 imagePullSecrets: []
 
 # For each participant, the Secret with its database's address, as in `orders: orders-database`.
+# A participant's name has lower-case letters, digits and dashes, and need not be the name of its database.
 databases: {}
-# The Secret with the address of the PostgreSQL database that keeps the journals.
+# The Secret with the address of the PostgreSQL database that keeps the journals. No other release may use that database.
 journal: journal-database
 # The key of the address in those Secrets. CloudNativePG's Secrets have it under `uri`.
 urlKey: url
@@ -17,6 +18,7 @@ certificates:
   # nemcon: a Job runs `nemcon certificates`. cert-manager: the issuer below signs them. secret: you bring the Secrets.
   source: nemcon
   # Each caller gets the Secret RELEASE-CALLER-tls. The caller admin always exists, for `helm test` and Prometheus.
+  # The names authority and serve are taken. A caller that an upgrade leaves out loses its Secret.
   callers: []
   # Further names and IP addresses to which clients connect, besides those of the Service.
   hosts: []
@@ -29,6 +31,7 @@ certificates:
   serverSecret: ""
   adminSecret: ""
 
+# With one pod, an eviction stops all transactions until the next pod is ready.
 replicas: 2
 resources: { requests: { cpu: 500m, memory: 384Mi } }
 # Further flags of `nemcon serve`, and further variables in the form of a container's `env`.

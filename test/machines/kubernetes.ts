@@ -10,6 +10,8 @@ import { attempt, run, until } from "./shell.ts";
 const LOST_NODES = Number(process.argv[2] ?? 1);
 const KUBECTL = "kubectl --namespace shop";
 const SERVERS = "--selector app.kubernetes.io/name=nemcon";
+/** The only node has two processors. */
+const SMALL = "--set resources.requests.cpu=100m";
 const UPGRADE = "helm upgrade nemcon deploy/chart --namespace shop --wait --reset-then-reuse-values";
 
 process.chdir("/root");
@@ -20,7 +22,9 @@ Object.assign(process.env, {
   PG: "postgres://postgres:secret@192.0.2.1:5432",
 });
 
-const examples = readFileSync("/repository/docs/operate/kubernetes.md", "utf8").match(/(?<=```sh\n)[^`]*/g) ?? [];
+const examples = ["docs/operate/kubernetes.md", "deploy/chart/README.md"].flatMap(
+  (file) => readFileSync(`/repository/${file}`, "utf8").match(/(?<=```sh\n)[^`]*/g) ?? [],
+);
 const untaken = new Set(examples);
 
 function page(words: string): string {
@@ -65,16 +69,24 @@ before(async () => {
 });
 
 await test("the chart installs, and its test commits", async () => {
-  // The only node has two processors.
-  assert.match(
-    await run(page("helm install").replace("--wait", "--wait --set resources.requests.cpu=100m")),
-    /committed/,
-  );
+  assert.match(await run(page("helm install").replace("--wait", `--wait ${SMALL}`)), /committed/);
   await run(`for name in orders stock; do
     sed "s|image: nemcon|image: $IMAGE|; s/shop-tls/nemcon-shop-tls/" deploy/kubernetes/services/$name.yaml | ${KUBECTL} apply -f -
   done`);
   for (const name of ["orders", "stock"]) await settled(name);
   await until("curl --silent --fail orders.shop.svc:3000/readyz stock.shop.svc:3000/readyz");
+});
+
+await test("the operator's commands work, and a second release on the same journal is refused", async () => {
+  assert.match(await run(page("get events")), /ok .*orders|orders[^]*ok/);
+  assert.match(await run(page("nemcon tx list")), /committed/);
+  const second = await attempt(page("helm install").replace("install nemcon", "install second"));
+  assert.match(JSON.stringify(second), /The release nemcon uses the Secret journal-database already/);
+});
+
+await noOrderFails("an upgrade that adds a caller", async () => {
+  await run(page("shop,billing"));
+  await run(`${KUBECTL} get secret nemcon-billing-tls -o 'jsonpath={.data.tls\\.crt}' | grep .`);
 });
 
 await noOrderFails("an upgrade", async () => {
@@ -119,6 +131,13 @@ await noOrderFails("an upgrade that adds a database, and TLS to PostgreSQL", asy
   const encrypted =
     "SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE usename IN ('mail', 'journal')";
   assert.equal(await run(`psql $PG/postgres -Atc "${encrypted}"`), "t");
+});
+
+await noOrderFails("the removal of that database", async () => {
+  await run(page("databases.mail=null"));
+  await settled();
+  await run(page("operator retire"));
+  assert.doesNotMatch(await run("helm test nemcon --namespace shop --logs"), /mail/);
 });
 
 await noOrderFails("an eviction", async () => {
@@ -172,6 +191,12 @@ await test("orders go on after the restore drill", async (context) => {
   };
   // A restore forgets the keys that are newer than the backup.
   report(context, await ordersDuring(restore, "orders", false));
+});
+
+await test("the chart installs again over the same databases, with its user's certificates", async () => {
+  await run(`helm uninstall nemcon --namespace shop --wait; ${page("own-$name")}`);
+  const own = "--set certificates.source=secret,certificates.serverSecret=own-serve,certificates.adminSecret=own-admin";
+  assert.match(await run(page("helm install").replace("--wait", `--wait ${SMALL} ${own}`)), /committed/);
 });
 
 await test("the manifests for kustomize take the chart's place", async (context) => {

@@ -9,7 +9,7 @@ const root = new URL("../../", import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, root), "utf8");
 const PAGES = [
   "docs/**/*.md",
-  "{client,orm,python,lab/bench,examples/sagas,examples/transfer}/README.md",
+  "{client,orm,python,lab/bench,examples/sagas,examples/transfer,deploy/chart}/README.md",
   "examples/recipes/*.md",
 ];
 const pages = globSync(PAGES, { cwd: root }).map((page) => page.replaceAll("\\", "/"));

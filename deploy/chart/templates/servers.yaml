@@ -1,8 +1,17 @@
 {{- $selector := include "nemcon.selector" . }}
+{{- /* Two releases on one journal database would take each other's names, and refuse each other's certificates. */}}
+{{- range (lookup "apps/v1" "Deployment" .Release.Namespace "").items }}
+{{- if and (ne .metadata.name $.Release.Name) (eq (dig "annotations" "nemcon/journal" "" .metadata) $.Values.journal) }}
+{{- fail (printf "The release %s uses the Secret %s already. Give this release a journal database of its own, by --set journal=SECRET." .metadata.name $.Values.journal) }}
+{{- end }}
+{{- end }}
 # Each pod runs a coordinator and a replica of every participant, and takes over if another pod is lost.
 apiVersion: apps/v1
 kind: Deployment
-metadata: { name: {{ .Release.Name }}, labels: {{ include "nemcon.labels" . }} }
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ include "nemcon.labels" . }}
+  annotations: { nemcon/journal: {{ quote .Values.journal }} }
 spec:
   replicas: {{ .Values.replicas }}
   # A pod with a wrong Secret never gets ready, and so replaces no running pod.
