@@ -31,7 +31,7 @@ export async function examineDatabase(config: ExaminedConfig): Promise<Examinati
       await application.prepared().finally(() => application.close());
       return { findings: [], cannotPrepare: null, unreachable: null };
     }
-    const server = sqlServerOf({ ...common, ...times, isolation, connections });
+    const server = sqlServerOf({ ...common, ...times, isolation, connections, hasParts: config.parts === "allowed" });
     const connection = new ServerConnection(await server.connect("own"));
     try {
       const { findings, cannotPrepare } = await server.inspect(connection.run);
@@ -57,7 +57,7 @@ export async function examineDatabase(config: ExaminedConfig): Promise<Examinati
 }
 
 async function ticketFindings({ tickets }: SqlServer, run: RunStatements, isUsable: boolean): Promise<Finding[]> {
-  if (tickets === undefined) return [];
+  if (tickets?.areOffered !== true) return [];
   const role = await tickets.otherRole(run);
   if (role === null) return isUsable ? [await tickets.inspect(run)] : [];
   const detail = `No service can join with a ticket under this address, whatever rights it gets: the database's participant runs as the role ${role}. Give the service and the participant the same role.`;

@@ -215,7 +215,13 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
     }),
   );
   const isReplaced = database instanceof SqlDatabase ? () => database.outageCause === "replaced" : undefined;
-  const resource = new WithOwnTables({ ...hooks, external, journal, isReplaced, hasTickets: store !== null });
+  const resource = new WithOwnTables({
+    ...hooks,
+    external,
+    journal,
+    isReplaced,
+    hasTickets: store?.areOffered === true,
+  });
   host.journal.setGuard({ valid: () => true, renew: () => undefined, rolledBack: () => resource.rolledBack() });
   return {
     resource,
@@ -272,7 +278,8 @@ function externalDatabase(
   });
   const common = { url, service, owner: ownerOf(host.logId), warn, earlier };
   if (kind === "application") return { database: new Application(common), earlier };
-  const options = { ...common, ...times, lockName: hashOf(cluster, service), isolation, connections };
+  const hasParts = config.parts === "allowed";
+  const options = { ...common, ...times, lockName: hashOf(cluster, service), isolation, connections, hasParts };
   const database = new SqlDatabase({
     ...options,
     server: sqlServerOf(options),

@@ -92,7 +92,7 @@ const permission = oneOf(["refused", "allowed"]);
 const parts = permission
   .default("refused")
   .describe(
-    "For SQLite: whether requests of the file's application may join transactions on its own connections, as those of Django, Rails and Laravel do. Every table then gets triggers (docs/use/sqlite.md#parts).",
+    "For SQLite and MySQL: whether requests of the application may join transactions on its own connections, as those of Django, Rails and Laravel do. In SQLite every table then gets triggers (docs/use/sqlite.md#parts), and in MySQL each ticket gets a row (docs/use/databases.md#parts-on-mysql).",
   ) as z.ZodType as z.ZodOptional<typeof permission>;
 
 const TABLE = "a table's name of letters, digits and underscores, perhaps after a schema's name and a dot";

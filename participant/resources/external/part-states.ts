@@ -3,8 +3,8 @@
 /** What has become of a ticket in the database. */
 export type PartState =
   | { readonly kind: "prepared" | "working" | "rolled-back" | "gone" }
-  /** `role`: the only one that may join. */
-  | { readonly kind: "unused"; readonly role: string }
+  /** `role`: the only one that may join; absent on MySQL. */
+  | { readonly kind: "unused"; readonly role?: string }
   | { readonly kind: "other-role"; readonly role: string; readonly used: string };
 
 /** Whether an earlier join explains why a service was refused its ticket. Tickets that came with the begin may still be unused. */
@@ -27,9 +27,9 @@ function explain(state: PartState, ticket: string): { readonly what: string; rea
       return null;
     case "unused":
       return {
-        what: `Nobody joined with ${ticket} in this database, as the role ${state.role}.`,
+        what: `Nobody joined with ${ticket} in this database${state.role === undefined ? "" : `, as the role ${state.role}`}.`,
         advice:
-          "Its service has to get the ticket. Put the middleware of enlist before its routes, or give a gRPC server its interceptor. Without enlist, run SELECT nemcon.join(ticket), or an operation that succeeds within client.join or after POST /v1/transactions/join. Check too that no gateway has answered in its place. What the service has written may have committed alone.",
+          "Its service has to get the ticket. Put the middleware of enlist before its routes, or give a gRPC server its interceptor. Without enlist, run SELECT nemcon.join(ticket) on PostgreSQL, or an operation that succeeds within client.join or after POST /v1/transactions/join. Check too that no gateway has answered in its place. What the service has written may have committed alone.",
       };
     case "other-role":
       return {
@@ -39,7 +39,8 @@ function explain(state: PartState, ticket: string): { readonly what: string; rea
     case "working":
       return {
         what: `The service that joined with ${ticket} had not prepared yet.`,
-        advice: "It has to run the statement that nemcon.join returned before it answers.",
+        advice:
+          "It has to run the statement that nemcon.join returned, or on MySQL the list `last`, before it answers.",
       };
     case "rolled-back":
       return {

@@ -11,3 +11,8 @@ export function transactionOf(id: string): TransactionId {
   const end = id.indexOf("/");
   return end === -1 ? id : id.slice(0, end);
 }
+
+/** @param id of a part or of a branch, or its name on a server */
+export function isPart(id: string): boolean {
+  return id.includes("/");
+}

@@ -12,7 +12,8 @@ export const TABLES = [
 export function lockWaitsOf(onMysql: boolean): string {
   const transactions = "information_schema.innodb_trx";
   return onMysql
-    ? `SELECT waiter.trx_mysql_thread_id, coalesce(nullif(holder.trx_mysql_thread_id, 0), earlier.id)
+    ? `SELECT waiter.trx_mysql_thread_id, coalesce(nullif(holder.trx_mysql_thread_id, 0), earlier.id),
+        waiter.trx_id, holder.trx_id
       FROM performance_schema.data_lock_waits
       JOIN ${transactions} waiter ON waiter.trx_id = requesting_engine_transaction_id
       JOIN ${transactions} holder ON holder.trx_id = blocking_engine_transaction_id

@@ -1,21 +1,21 @@
-/** Deletes rows of `nemcon_marks`. */
+/** Deletes rows of `nemcon_marks` and `nemcon_tickets`. */
 
 import { statement, type ServerStatement } from "../sql-common/server.ts";
 import { hex } from "./own-branches.ts";
 
-interface MarkKey {
+export interface RowKey {
   readonly owner: string;
   readonly id: string;
 }
 
 /** Row by row through the key: a scan of the table would wait for the marks of prepared branches. */
-export function deletionOf(marks: readonly MarkKey[]): ServerStatement {
+export function deletionOf(marks: readonly RowKey[], table = "nemcon_marks"): ServerStatement {
   const keys = marks.map(({ owner, id }) => `SELECT ${ascii(owner)} AS owner, ${ascii(id)} AS id`).join(" UNION ALL ");
   return statement(
-    `DELETE marks FROM (${keys}) ended STRAIGHT_JOIN nemcon_marks marks FORCE INDEX (PRIMARY) ON marks.owner = ended.owner AND marks.id = ended.id`,
+    `DELETE marks FROM (${keys}) ended STRAIGHT_JOIN ${table} marks FORCE INDEX (PRIMARY) ON marks.owner = ended.owner AND marks.id = ended.id`,
   );
 }
 
-function ascii(text: string): string {
+export function ascii(text: string): string {
   return `_ascii ${hex(text)} COLLATE ascii_bin`;
 }

@@ -20,6 +20,16 @@ export function sessionsOf(owner: string, where: "here" | "elsewhere"): string {
 
 export const hex = (text: string): string => `X'${Buffer.from(text).toString("hex")}'`;
 
+/** The two parts of an xid hold 64 bytes each, and XA RECOVER lists them joined. */
+export function xid(name: string): string {
+  return `${hex(name.slice(0, 64))}, ${hex(name.slice(64))}`;
+}
+
+/** Of the whole server. */
+export async function preparedNames(run: RunStatements): Promise<string[]> {
+  return (await run(statement("XA RECOVER"))).rows.map((row) => String(row[3]));
+}
+
 export class OwnBranches {
   /** All that have served this database. The participant ends no branch of another owner. */
   private readonly owners: Set<string>;

@@ -1,21 +1,31 @@
 /** MariaDB and MySQL, by XA (protocols §A.14). */
 
-import { setTimeout as delay } from "node:timers/promises";
 import { isStronger, mysql, type IsolationName } from "../../../runtime/sql/index.ts";
-import { statement, type ConnectionUse, type SqlServer, type SqlServerOptions } from "../sql-common/server.ts";
+import {
+  statement,
+  type ConnectionUse,
+  type RunStatements,
+  type SqlServer,
+  type SqlServerOptions,
+} from "../sql-common/server.ts";
 import { Refusal } from "../../sql/refusal.ts";
+import { isPart } from "../external/parts.ts";
+import { Postponed } from "../external/resource.ts";
 import { readAddress } from "./address.ts";
 import { MariadbConvoys } from "./convoys.ts";
 import { guardOf } from "./guard.ts";
-import { findingsIn, lockWaitsOf, rightsOf, TABLES, takeoverRightsOf, variablesOf } from "./inspect.ts";
+import { findingsIn, rightsOf, TABLES, takeoverRightsOf, variablesOf } from "./inspect.ts";
+import { lockWaitsIn } from "./lock-waits.ts";
 import { deletionOf } from "./marks.ts";
-import { hex, OwnBranches, sessionLock, sessionsOf } from "./own-branches.ts";
+import { hex, OwnBranches, preparedNames, sessionLock, sessionsOf, xid } from "./own-branches.ts";
 import { BinaryLogGaps } from "./replay-gaps.ts";
 import { logReadersOf, replicationOf } from "./replication.ts";
 import { mariadbReports } from "./reports.ts";
 import { checkNoOnlineBuild, mayChangeSchema } from "./schema-changes.ts";
 import { connect, type SessionFacts } from "./session.ts";
 import { translatorFor } from "./statements.ts";
+import { fenceOf } from "./ticket-script.ts";
+import { MysqlTickets } from "./tickets.ts";
 
 /** nemcon's own statements mean the same under any settings of the server. */
 const OWN_SETTINGS = [
@@ -26,14 +36,9 @@ const OWN_SETTINGS = [
   "sql_select_limit = 18446744073709551615",
 ];
 
-/**
- * The server renews its tables of locks only if nobody has read them for a tenth of a second. Participants that share a
- * server would keep them stale for each other, so all read at the same ticks of the calendar's clock.
- */
-const LOCK_TICK_MS = 200;
-
 /** @throws NemconError CONFIG_INVALID */
-export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOptions): SqlServer {
+export function mariadbServer(options: SqlServerOptions): SqlServer {
+  const { url, owner, isolation, lockWaitMs } = options;
   const address = readAddress(url);
   const branches = new OwnBranches(owner);
   const lockOf = (name: string): string => `CONCAT('nemcon ${name} ', CRC32(DATABASE()))`;
@@ -68,7 +73,9 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       `@nemcon = GET_LOCK(${sessionLock(owner, "CONNECTION_ID()")}, 0)`,
     ];
   };
+  const tickets = new MysqlTickets(options, () => latest.isMysql);
   return {
+    tickets,
     reports: mariadbReports,
     pinsBranches: true,
     // MySQL keeps the metadata locks of a prepared branch without its session.
@@ -107,6 +114,7 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       const { rows } = await run(statement("SET wait_timeout = 30"), statement("SHOW TABLES LIKE 'nemcon\\_nodes'"));
       if (rows.length === 0) await run(...TABLES.map((text) => statement(text)));
       await branches.setUp(run);
+      await tickets.setUp(run);
     },
     lock: async (run, name) => (await run(statement(`SELECT GET_LOCK(${lockOf(name)}, 0)`))).rows[0]?.[0] === 1n,
     // This is the last query of a new session before its first branch, and leaves FOUND_ROWS() at 0.
@@ -119,15 +127,8 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       const { rows } = await run(statement(sessionsOf(owner, "here")));
       return rows.map(([id]) => Number(id));
     },
-    prepared: async (run) => {
-      const names = (await run(statement("XA RECOVER"))).rows.map((row) => String(row[3]));
-      return branches.among(run, names);
-    },
-    lockWaits: async (run) => {
-      await delay(LOCK_TICK_MS - (Date.now() % LOCK_TICK_MS));
-      const { rows } = await run(statement(lockWaitsOf(latest.isMysql)));
-      return rows.map(([waiter, holder]) => ({ waiter: Number(waiter), holder: Number(holder) }));
-    },
+    prepared: async (run) => branches.among(run, await preparedNames(run)),
+    lockWaits: (run) => lockWaitsIn(run, latest.isMysql, tickets.canBeJoined),
     cancel: (session) => [statement(`KILL QUERY ${session}`)],
     terminate: (session) => [statement(`KILL CONNECTION ${session}`)],
     // The session is reset after the branch, which restores its level.
@@ -148,7 +149,9 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
       await run(statement(`XA ROLLBACK ${xid(name)}`));
     },
     finish: async (run, name, decision, isPinned = false) => {
-      if (!isPinned && (await branches.among(run, [name])).length === 0) return false;
+      const isProved = isPinned || tickets.takeProof(name);
+      if (!isProved && (await branches.among(run, [name])).length === 0) return false;
+      if (!isProved && isPart(name)) await checkHandedOver(run, name);
       if (!isPinned && decision === "commit" && !latest.isMysql) await checkNoOnlineBuild(run);
       try {
         await run(statement(`XA ${decision === "commit" ? "COMMIT" : "ROLLBACK"} ${xid(name)}`));
@@ -165,7 +168,9 @@ export function mariadbServer({ url, owner, isolation, lockWaitMs }: SqlServerOp
   };
 }
 
-/** The two parts of an xid hold 64 bytes each, and XA RECOVER lists them joined. */
-function xid(name: string): string {
-  return `${hex(name.slice(0, 64))}, ${hex(name.slice(64))}`;
+/** To be called after the part was listed as prepared. @throws Postponed while the part's session holds its fence */
+async function checkHandedOver(run: RunStatements, name: string): Promise<void> {
+  const { rows } = await run(statement(`SELECT IS_FREE_LOCK(${fenceOf(name)})`));
+  if (Number(rows[0]?.[0]) !== 1)
+    throw new Postponed(`The service that has prepared ${name} has not handed it over yet.`);
 }

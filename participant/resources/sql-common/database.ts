@@ -7,7 +7,7 @@ import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "../external/branch.ts";
 import { NoAnswer, type ServerConnection } from "./connections.ts";
 import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
-import { transactionOf } from "../external/parts.ts";
+import { isPart, transactionOf } from "../external/parts.ts";
 import { SqlTickets } from "./tickets.ts";
 import { LockWatch } from "./lock-watch.ts";
 import { ManualCommits } from "./manual-commits.ts";
@@ -222,8 +222,8 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
     if (ending !== null) return ending;
     const finish = async (connection: ServerConnection): Promise<BranchEnding> => {
       const isKnown = await server.finish(connection.run, this.prefix + transaction, decision);
-      // A branch that was pinned has changed sessions, and only its mark proves what became of it.
-      if (isKnown && !server.pinsBranches) return { did: decision };
+      // A branch that was pinned has changed sessions, and only its mark proves what became of it. A part has a fence.
+      if (isKnown && (!server.pinsBranches || isPart(transaction))) return { did: decision };
       if (await this.hasMark(connection, transaction)) return { did: "commit" };
       return { did: "abort", ...(branch?.stopped && { failure: branch.stopped }) };
     };

@@ -145,7 +145,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     const waiting = first.db.query("SELECT pg_advisory_xact_lock(1)").catch(String);
     const working = second.db.query("SELECT pg_sleep(3600)").catch(String);
     for (const event of ["advisory", "PgSleep"]) await untilWaiting(event);
-    const sessions = [...(await tickets.sessions(run, ["b"])).keys()];
+    const sessions = [...(await tickets.sessions!(run, ["b"])).keys()];
     expect([sessions.length, await tickets.withdraw(run, "b")]).toEqual([1, "held"]);
     expect([await tickets.withdraw(run, "a"), await waiting]).toEqual(["held", expect.stringContaining("canceling")]);
     await sql(`SELECT pg_terminate_backend(${sessions[0]})`);

@@ -69,7 +69,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
         const before = await count();
         await tickets.give(run, ["a", "b"], ["a", "b"]);
         await tickets.look(run, ["a", "b"]);
-        await tickets.sessions(run, ["a", "b"]);
+        await tickets.sessions!(run, ["a", "b"]);
         expect([await tickets.release(run, "a"), await tickets.withdraw(run, "b")]).toEqual([true, "withdrawn"]);
         await run(server.probeMark("a"), server.probeMark("b"));
         expect((await run(...server.deleteMarks(["a", "b", "c"]))).rowsAffected).toBe(2);

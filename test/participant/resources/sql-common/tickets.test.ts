@@ -11,7 +11,7 @@ const PART = "c.0001.00000001/1";
 function leftOver() {
   const table = {
     ids: vi.fn<ServerTickets["ids"]>(async () => [PART]),
-    sessions: vi.fn<ServerTickets["sessions"]>(async () => new Map([[1, PART]])),
+    sessions: vi.fn<NonNullable<ServerTickets["sessions"]>>(async () => new Map([[1, PART]])),
     release: vi.fn<ServerTickets["release"]>(async () => false),
     withdraw: vi.fn<ServerTickets["withdraw"]>(async () => "withdrawn"),
   };

@@ -1,0 +1,80 @@
+/** What parts need of a server and of the participant's user. Without it the participant serves, and no service can join. */
+
+import { Refusal } from "../../sql/refusal.ts";
+import { statement, type Finding, type RunStatements } from "../sql-common/server.ts";
+import { lockWaitsOf } from "./inspect.ts";
+import { LOCKED_TICKETS } from "./lock-waits.ts";
+
+export const TICKETS_TABLE = `CREATE TABLE IF NOT EXISTS nemcon_tickets (
+  owner CHAR(22) CHARACTER SET ascii COLLATE ascii_bin, id VARCHAR(100) CHARACTER SET ascii COLLATE ascii_bin,
+  hash CHAR(64) CHARACTER SET ascii NOT NULL, state ENUM('unused', 'joined', 'committed', 'aborted') NOT NULL,
+  first TEXT NOT NULL, last TEXT NOT NULL, abandon TEXT NOT NULL, outcome TEXT NOT NULL, unsafe_tables MEDIUMTEXT NOT NULL,
+  PRIMARY KEY (owner, id), KEY (hash)) ENGINE = InnoDB CHARACTER SET utf8mb4`.replaceAll(/\s+/g, " ");
+
+const USES = [
+  "SELECT 1 FROM nemcon_tickets WHERE FALSE",
+  "INSERT INTO nemcon_tickets SELECT * FROM nemcon_tickets WHERE FALSE",
+  "UPDATE nemcon_tickets SET first = last WHERE FALSE",
+  "DELETE FROM nemcon_tickets WHERE FALSE",
+];
+const ON_MARIADB =
+  "MariaDB can confirm the commit of a part and not carry it out. Use MySQL or PostgreSQL, or let the services work through the coordinator, as enlist in Node and nemcon.join in Python do (docs/use/databases.md#parts-on-mysql).";
+
+export interface TicketNeeds {
+  readonly finding: Finding;
+  readonly hasTable: boolean;
+  readonly mayCancelOthers: boolean;
+}
+
+/** Changes nothing. */
+export async function ticketNeedsOf(run: RunStatements, isMysql: boolean): Promise<TicketNeeds> {
+  if (!isMysql) return unmet(ON_MARIADB);
+  const [[account, database, detaches, hasLockTables] = []] = (
+    await run(statement("SELECT CURRENT_USER(), DATABASE(), @@global.xa_detach_on_prepare, @@performance_schema"))
+  ).rows;
+  const user = String(account).replace(/^(.*)@(.*)$/, "'$1'@'$2'");
+  const hasTable = (await run(statement("SHOW TABLES LIKE 'nemcon\\_tickets'"))).rows.length > 0;
+  // To prepare a statement checks its rights. PREPARE of a CREATE TABLE creates nothing.
+  const uses = (hasTable ? USES : [TICKETS_TABLE]).map((text) => `PREPARE nemcon FROM '${text.replaceAll("'", "''")}'`);
+  const remedies = [
+    ...(Number(detaches) === 1 ? [] : ["SET PERSIST xa_detach_on_prepare = ON"]),
+    ...((await succeeds(run, uses))
+      ? []
+      : [TICKETS_TABLE, `GRANT SELECT, INSERT, UPDATE, DELETE ON \`${String(database)}\`.nemcon_tickets TO ${user}`]),
+    ...((await succeeds(run, [lockWaitsOf(true), LOCKED_TICKETS, "SELECT count(*) FROM information_schema.innodb_trx"]))
+      ? []
+      : [
+          `GRANT PROCESS ON *.* TO ${user}`,
+          ...["data_locks", "data_lock_waits"].map((table) => `GRANT SELECT ON performance_schema.${table} TO ${user}`),
+        ]),
+  ];
+  if (remedies.length > 0)
+    return unmet(
+      `A right or a setting is missing. Let an administrator run in ${String(database)}: ${remedies.join("; ")};`,
+    );
+  if (Number(hasLockTables) !== 1)
+    return unmet("The server does not tell who waits for a part's locks. Start it with performance_schema = ON.");
+  const grants = (await run(statement("SHOW GRANTS"))).rows.flat().map(String);
+  const mayCancelOthers = grants.some((grant) => /\b(ALL PRIVILEGES|SUPER|CONNECTION_ADMIN)\b.* ON \*\.\*/.test(grant));
+  const who = mayCancelOthers ? "as any user" : `as the user of ${user}, which lacks CONNECTION_ADMIN`;
+  return {
+    finding: { name: "tickets", verdict: "ok", detail: `services join by XA, ${who}` },
+    hasTable,
+    mayCancelOthers,
+  };
+}
+
+function unmet(why: string): TicketNeeds {
+  const detail = `No service can join on its own connection. ${why}`;
+  return { finding: { name: "tickets", verdict: "warning", detail }, hasTable: false, mayCancelOthers: false };
+}
+
+async function succeeds(run: RunStatements, texts: readonly string[]): Promise<boolean> {
+  try {
+    await run(...texts.map((text) => statement(text)));
+    return true;
+  } catch (error) {
+    if (error instanceof Refusal) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * The statements by which a service runs a part on MySQL (protocols §A.24). They mean the same under any sql_mode, and none
+ * depends on ROW_COUNT(), since Connector/J sends queries of its own between them.
+ */
+
+import { createHash } from "node:crypto";
+import { ascii } from "./marks.ts";
+import { hex, xid } from "./own-branches.ts";
+
+/** A replica and a copy have the tickets' rows too, and nobody would end a part there. */
+export const PLACE = "CRC32(CONCAT(@@server_uuid, HEX(DATABASE())))";
+export const USER_NAME = "HEX(SUBSTRING_INDEX(USER(), '@', 1))";
+export const START = "XA START";
+/** A call then waits for the rows that another call of its transaction has written, and can't miss them. */
+export const SERIALIZABLE_START = `SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; ${START}`;
+
+export interface TicketSetting {
+  /** The value of `PLACE` for the participant. */
+  readonly place: string;
+  /** The value of `USER_NAME` for the only user whose statements the participant may cancel; null: it may cancel all. */
+  readonly user: string | null;
+  /** Whether the server has a table whose writes no rollback undoes. */
+  readonly hasUnsafeTables: boolean;
+}
+
+/** The columns of the same names. The first three are lists, separated by "; ". */
+export interface TicketScript {
+  readonly first: string;
+  readonly last: string;
+  readonly abandon: string;
+  readonly outcome: string;
+}
+
+export const partName = (owner: string, id: string): string => `nc1:${owner}:${id}`;
+
+/**
+ * The server lists a part as prepared before InnoDB has taken it from its session. A commit in between is confirmed, and
+ * leaves the rows locked until a restart. So nobody ends a part, or votes for it, while a session holds this lock.
+ */
+export function fenceOf(name: string): string {
+  return `'${createHash("sha1").update(name).digest("hex")}'`;
+}
+
+export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTables }: TicketSetting): TicketScript {
+  const [branch, fence] = [xid(partName(owner, id)), fenceOf(partName(owner, id))];
+  const row = `owner = '${owner}' AND id = ${ascii(id)}`;
+  const hasFence = `IS_USED_LOCK(${fence}) <=> CONNECTION_ID()`;
+  const outcome = `SELECT state FROM nemcon_tickets WHERE ${row}`;
+  const refusal = failureUnless([
+    [`${PLACE} = ${place}`, "this ticket is for another server or database"],
+    ["@@xa_detach_on_prepare", "the connection needs xa_detach_on_prepare = ON"],
+    // After a crash MySQL rolls back a prepared transaction that its binary log lacks.
+    ["@@sql_log_bin", "the connection needs sql_log_bin = ON"],
+    ...(user === null
+      ? []
+      : [
+          [
+            `${USER_NAME} = '${user}'`,
+            "join as the user of the participant, or grant that user CONNECTION_ADMIN",
+          ] as const,
+        ]),
+    [`${hasFence} AND (${outcome} FOR SHARE) <=> 'committed'`, "this ticket is in use, used or over"],
+  ]);
+  const first = [
+    // This commits alone, so the ticket stays used after a rollback. Only the session that has used it gets the fence.
+    `UPDATE nemcon_tickets SET state = IF(GET_LOCK(${fence}, 0), 'joined', state) WHERE ${row} AND state = 'unused' AND ${PLACE} = ${place}`,
+    `${id.endsWith("/1") ? START : SERIALIZABLE_START} ${branch}`,
+    `UPDATE nemcon_tickets SET state = 'committed' WHERE ${row} AND state = 'joined' AND ${hasFence}`,
+    `INSERT INTO nemcon_marks VALUES ('${owner}', COALESCE(${refusal}, ${hex(id)}))`,
+  ];
+  const release = `DO RELEASE_LOCK(${fence})`;
+  return {
+    first: first.join("; "),
+    last: [...(hasUnsafeTables ? UNSAFE_WRITE_CHECK : []), `XA END ${branch}`, `XA PREPARE ${branch}`, release].join(
+      "; ",
+    ),
+    // XA END fails unless this session has the part. XA ROLLBACK alone would end the prepared part of an earlier request.
+    abandon: [`XA END ${branch}`, `XA ROLLBACK ${branch}`, release].join("; "),
+    outcome,
+  };
+}
+
+/**
+ * An expression that is NULL if all conditions hold, and otherwise fails with the text of the first that does not.
+ * SIGNAL has no condition outside a stored program, and this function quotes a bad argument of up to 128 characters.
+ */
+function failureUnless(conditions: readonly (readonly [condition: string, text: string])[]): string {
+  const cases = conditions.map(([condition, text]) => `WHEN NOT (${condition}) THEN 'nemcon: ${text}'`);
+  return `UUID_TO_BIN(CASE ${cases.join(" ")} END)`;
+}
+
+/** Any rollback warns if its transaction has made a write that can't be undone. Connector/J sends nothing before a SELECT. */
+const UNSAFE_WRITE_CHECK = [
+  "SAVEPOINT nemcon_last",
+  "ROLLBACK TO nemcon_last",
+  `SELECT ${failureUnless([["@@warning_count = 0", "the request has written to a table whose engine is not InnoDB, and no rollback undoes that write"]])} INTO @nemcon_last`,
+];

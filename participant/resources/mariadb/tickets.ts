@@ -1,0 +1,222 @@
+/**
+ * Tickets in MySQL (protocols §A.24). A row of nemcon_tickets is `unused`, then `joined`, and its part keeps it locked
+ * until the decision. The part's own commit makes it `committed`, and the participant makes it `aborted`.
+ */
+
+import { isMissingTable, Refusal } from "../../sql/refusal.ts";
+import type { PartState } from "../external/part-states.ts";
+import { partId, transactionOf } from "../external/parts.ts";
+import {
+  statement,
+  type Finding,
+  type RunStatements,
+  type ServerTickets,
+  type SqlServerOptions,
+} from "../sql-common/server.ts";
+import { ascii, deletionOf, type RowKey } from "./marks.ts";
+import { hex, preparedNames } from "./own-branches.ts";
+import { ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
+import {
+  fenceOf,
+  partName,
+  PLACE,
+  scriptOf,
+  SERIALIZABLE_START,
+  START,
+  USER_NAME,
+  type TicketSetting,
+} from "./ticket-script.ts";
+
+/** How long the list of tables that are not InnoDB's, and a missing right, are believed, in milliseconds. */
+const LOOK_AGAIN_MS = 2_000;
+/** A row stays at least so long after its decision, since services learn the outcome from it. */
+const KEEP_MS = 60_000;
+const ROWS_AT_ONCE = 500;
+const IS_OPEN = "state IN ('unused', 'joined')";
+const UNSAFE_TABLES = "FROM information_schema.tables WHERE engine <> 'InnoDB' AND table_schema";
+const SYSTEM_SCHEMAS = "'mysql', 'sys', 'information_schema', 'performance_schema'";
+
+export class MysqlTickets implements ServerTickets {
+  readonly areOffered: boolean;
+  private readonly options: Pick<SqlServerOptions, "owner" | "warn">;
+  private readonly isMysql: () => boolean;
+  /** null: no service can join. */
+  private setting: TicketSetting | null = null;
+  /** Those of this database. */
+  private unsafeTables: readonly string[] = [];
+  private lookedMs = Number.NEGATIVE_INFINITY;
+  /** The parts that a look has found prepared with a free fence, and that nobody has tried to end since. */
+  private readonly handedOver = new Set<string>();
+  private ended: { readonly rows: readonly RowKey[]; readonly listedMs: number } | null = null;
+
+  constructor({ owner, warn, hasParts = false }: SqlServerOptions, isMysql: () => boolean) {
+    this.options = { owner, warn };
+    this.areOffered = hasParts;
+    this.isMysql = isMysql;
+  }
+
+  get canBeJoined(): boolean {
+    return this.setting !== null;
+  }
+
+  /** Any user may end a prepared transaction. */
+  otherRole(): Promise<null> {
+    return Promise.resolve(null);
+  }
+
+  async inspect(run: RunStatements): Promise<Finding> {
+    return (await ticketNeedsOf(run, this.isMysql())).finding;
+  }
+
+  /** Creates the table if it is missing, or warns of what keeps services from joining. */
+  async setUp(run: RunStatements): Promise<void> {
+    if (!this.areOffered) return;
+    const { finding, hasTable, mayCancelOthers } = await ticketNeedsOf(run, this.isMysql());
+    if (finding.verdict !== "ok") {
+      [this.setting, this.lookedMs] = [null, performance.now()];
+      return this.options.warn(finding.detail);
+    }
+    if (!hasTable) await run(statement(TICKETS_TABLE));
+    const elsewhere = `EXISTS (SELECT 1 ${UNSAFE_TABLES} NOT IN (DATABASE(), ${SYSTEM_SCHEMAS}))`;
+    const [[place, user, hasUnsafe] = []] = (await run(statement(`SELECT ${PLACE}, ${USER_NAME}, ${elsewhere}`))).rows;
+    this.setting = {
+      place: String(place),
+      user: mayCancelOthers ? null : String(user),
+      hasUnsafeTables: Number(hasUnsafe) === 1,
+    };
+    this.lookedMs = Number.NEGATIVE_INFINITY;
+  }
+
+  async give(run: RunStatements, ids: readonly string[], hashes: readonly string[]): Promise<"declined" | void> {
+    if (performance.now() - this.lookedMs > LOOK_AGAIN_MS) await this.lookAgain(run);
+    const { setting, unsafeTables } = this;
+    if (setting === null) return "declined";
+    const { owner } = this.options;
+    const hasUnsafeTables = setting.hasUnsafeTables || unsafeTables.length > 0;
+    const rows = ids.map((id, at) => {
+      const { first, last, abandon, outcome } = scriptOf(owner, id, { ...setting, hasUnsafeTables });
+      return `(${[owner, id, hashes[at] ?? "", "unused", first, last, abandon, outcome, unsafeTables.join("\n")].map(hex).join()})`;
+    });
+    try {
+      await run(statement(`INSERT INTO nemcon_tickets VALUES ${rows.join()}`));
+    } catch (error) {
+      if (isMissingTable(error)) [this.setting, this.lookedMs] = [null, Number.NEGATIVE_INFINITY];
+      throw error;
+    }
+    // The first ticket may be used last.
+    const firsts = ids.filter((id) => id.endsWith("/2")).map((id) => partId(transactionOf(id), 1));
+    if (firsts.length === 0) return;
+    const raised = `REPLACE(own.first, '${START}', '${SERIALIZABLE_START}')`;
+    await run(statement(`UPDATE ${unlocked(this.among(firsts))} SET own.first = ${raised} WHERE own.state = 'unused'`));
+  }
+
+  private async lookAgain(run: RunStatements): Promise<void> {
+    if (this.setting === null) await this.setUp(run);
+    if (this.setting === null) return;
+    const { rows } = await run(statement(`SELECT LOWER(table_name) ${UNSAFE_TABLES} = DATABASE()`));
+    [this.unsafeTables, this.lookedMs] = [rows.flat().map(String), performance.now()];
+  }
+
+  async release(run: RunStatements, id: string): Promise<boolean> {
+    const deletion = `DELETE own FROM ${unlocked(this.among([id]))} WHERE own.state = 'unused'`;
+    return (await run(statement(deletion))).rowsAffected > 0;
+  }
+
+  async look(run: RunStatements, ids: readonly string[]): Promise<PartState[]> {
+    // The list comes first: a fence that is free afterwards proves that the part's prepare has returned.
+    const listed = new Set(await preparedNames(run));
+    const from = `FROM nemcon_tickets FORCE INDEX (PRIMARY) WHERE ${this.among(ids)}`;
+    const isFenced = "state = 'joined' AND NOT IS_FREE_LOCK(SHA1(CONCAT('nc1:', owner, ':', id)))";
+    const { rows } = await run(
+      statement(`(SELECT id, IF(${isFenced}, 'fenced', state) ${from})
+        UNION ALL (SELECT id, 'unlocked' ${from} FOR UPDATE SKIP LOCKED)`),
+    );
+    const facts = new Set(rows.map(([id, fact]) => `${String(fact)} ${String(id)}`));
+    return ids.map((id): PartState => {
+      const name = partName(this.options.owner, id);
+      if (facts.has(`unused ${id}`)) return { kind: "unused" };
+      if (facts.has(`fenced ${id}`)) return { kind: "working" };
+      if (facts.has(`aborted ${id}`)) return { kind: "rolled-back" };
+      if (!facts.has(`joined ${id}`)) return { kind: "gone" };
+      // The name alone proves nothing, since it belongs to the whole server.
+      if (facts.has(`unlocked ${id}`)) return { kind: "rolled-back" };
+      if (!listed.has(name)) return { kind: "working" };
+      this.handedOver.add(name);
+      return { kind: "prepared" };
+    });
+  }
+
+  /** Whether a look has proved that this part is prepared here, and has left its session. It answers once. */
+  takeProof(name: string): boolean {
+    return this.handedOver.delete(name);
+  }
+
+  async withdraw(run: RunStatements, id: string): Promise<"withdrawn" | "held" | "gone"> {
+    const name = partName(this.options.owner, id);
+    this.handedOver.delete(name);
+    const holder = `IS_USED_LOCK(${fenceOf(name)})`;
+    const isAtWork = `EXISTS (SELECT 1 FROM information_schema.processlist WHERE id = ${holder}
+      AND info NOT LIKE 'XA %' AND info NOT LIKE 'DO RELEASE%')`;
+    try {
+      if ((await abortUnlocked(run, this.among([id]))) > 0) return "withdrawn";
+      const { rows } = await run(statement(`SELECT state, ${isAtWork} FROM nemcon_tickets WHERE ${this.among([id])}`));
+      const [[state = "committed", isRunning] = []] = rows;
+      if (state === "committed") return "gone";
+      if (state === "aborted") return "withdrawn";
+      // Never its connection: a driver may open a new one, on which the handler's writes would commit alone.
+      if (Number(isRunning) === 1) await run(statement(`KILL QUERY ${holder}`)).catch(unlessRefusal);
+      return "held";
+    } catch (error) {
+      if (isMissingTable(error)) return "gone";
+      throw error;
+    }
+  }
+
+  async ids(run: RunStatements): Promise<string[] | null> {
+    if (this.setting === null) return null;
+    const { rows } = await run(
+      statement(`SELECT id FROM nemcon_tickets WHERE owner = '${this.options.owner}' AND ${IS_OPEN}`),
+    );
+    return rows.flat().map(String);
+  }
+
+  /** Deletes the rows that had ended at the previous listing, and ends the tickets of this participant's earlier journals. */
+  async tidy(run: RunStatements): Promise<void> {
+    if (this.setting === null || (this.ended !== null && performance.now() - this.ended.listedMs < KEEP_MS)) return;
+    const { owner } = this.options;
+    const over = this.ended?.rows ?? [];
+    this.ended = { rows: [], listedMs: performance.now() };
+    for (let at = 0; at < over.length; at += ROWS_AT_ONCE)
+      await run(deletionOf(over.slice(at, at + ROWS_AT_ONCE), "nemcon_tickets"));
+    const earlier = await run(
+      statement(`SELECT other.owner FROM nemcon_nodes own JOIN nemcon_nodes other USING (participant)
+        WHERE own.owner = '${owner}' AND other.owner <> own.owner AND participant <> ''`),
+    );
+    for (const other of earlier.rows.flat()) await abortUnlocked(run, `owner = ${ascii(String(other))}`);
+    const { rows } = await run(statement(`SELECT owner, id FROM nemcon_tickets WHERE NOT ${IS_OPEN}`));
+    this.ended = {
+      rows: rows.map(([each, id]) => ({ owner: String(each), id: String(id) })),
+      listedMs: performance.now(),
+    };
+  }
+
+  private among(ids: readonly string[]): string {
+    return `owner = '${this.options.owner}' AND id IN (${ids.map(ascii).join()})`;
+  }
+}
+
+/** @returns how many tickets it has ended */
+async function abortUnlocked(run: RunStatements, condition: string): Promise<number> {
+  return (await run(statement(`UPDATE ${unlocked(condition)} SET own.state = 'aborted' WHERE own.${IS_OPEN}`)))
+    .rowsAffected;
+}
+
+/** The rows that no part holds, as `own`. A statement on them never waits. LIMIT keeps the planner from merging the two. */
+function unlocked(condition: string): string {
+  return `(SELECT owner, id FROM nemcon_tickets FORCE INDEX (PRIMARY) WHERE ${condition} LIMIT ${2 ** 31} FOR UPDATE SKIP LOCKED) free
+    STRAIGHT_JOIN nemcon_tickets own FORCE INDEX (PRIMARY) ON own.owner = free.owner AND own.id = free.id`;
+}
+
+function unlessRefusal(error: unknown): void {
+  if (!(error instanceof Refusal)) throw error;
+}

@@ -1,0 +1,222 @@
+/** The rules of parts on MySQL (protocols §A.24), with services that run the statements of their tickets' rows. */
+
+import { describe, expect, test } from "vitest";
+import type { Transaction } from "../../../../client/index.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import type { TicketRow } from "../../../support/xa-holder.ts";
+import { until } from "../cluster.ts";
+import { sharedSites, STOCK, TAKE } from "./site.ts";
+
+const withoutRelease = ({ last }: TicketRow) => last.replace(/; DO RELEASE_LOCK.*/, "");
+const notJoined = (detail: string) => ({
+  kind: "aborted",
+  reason: "NOT_JOINED",
+  detail: expect.stringContaining(detail),
+});
+
+describe.skipIf(isMissing("mysql"))("on MySQL", () => {
+  const { server, site, waiting } = sharedSites("mysql");
+
+  test.for([
+    ["commit", "committed", "9,10"],
+    ["abort", "aborted", "10,10"],
+  ] as const)("a part follows its caller's %s, and its row tells the outcome", async ([end, outcome, left]) => {
+    const { client, name, holder, free } = await site(`${end}s`);
+    const [db, tx] = [await holder(), await client.begin()];
+    const row = await tx.on(name).invite((ticket) => db.part(ticket, TAKE));
+    expect(await db.sql(row.outcome)).toEqual([["joined"]]);
+    expect(await server().prepared()).toHaveLength(1);
+    expect((await tx[end]()).kind).toBe(outcome);
+    expect([await free(), await db.sql(row.outcome)]).toEqual([left, [[outcome]]]);
+  });
+
+  test("the statements mean the same under other settings, and take no snapshot", async () => {
+    const { client, name, holder, free, sql } = await site("modes");
+    const db = await holder();
+    await db.sql(
+      "SET NAMES latin1",
+      "SET sql_mode = 'ANSI,NO_BACKSLASH_ESCAPES,HIGH_NOT_PRECEDENCE', sql_safe_updates = 1",
+    );
+    const outcome = await client.transact((tx) =>
+      tx.on(name).invite(async (ticket) => {
+        const row = await db.join(ticket);
+        await sql(TAKE);
+        expect(await db.sql("SELECT free FROM stock WHERE id = 1")).toEqual([["9"]]);
+        await db.run(`${TAKE}; ${row.last}`);
+        expect((await db.sql(`EXPLAIN SELECT 1 FROM nemcon_tickets WHERE hash = SHA2('${ticket}', 256)`))[0]).toContain(
+          "ref",
+        );
+      }),
+    );
+    expect([outcome.kind, await free()]).toEqual(["committed", "8,10"]);
+  });
+
+  test("nobody votes for a part, or ends it, while its fence is held", async () => {
+    const { client, name, holder, free, isIdle, sql } = await site("fence");
+    const [db, tx] = [await holder(), await client.begin()];
+    const row = await tx.on(name).invite(db.join);
+    await db.run(`${TAKE}; ${withoutRelease(row)}`);
+    expect(await tx.commit()).toMatchObject(notJoined("had not prepared yet"));
+    await until("the abort is done", isIdle);
+    const looks = async () => Number((await sql("SHOW GLOBAL STATUS LIKE 'Com_xa_recover'"))[0]![1]);
+    const before = await looks();
+    await until("the participant has looked again", async () => (await looks()) > before + 3);
+    expect(await server().prepared()).toHaveLength(1);
+    await db.sql("DO RELEASE_ALL_LOCKS()");
+    expect(await free()).toBe("10,10");
+  });
+
+  test("a prepared transaction with the part's name is no part unless it holds the ticket's row", async () => {
+    const { client, name, holder, free } = await site("names");
+    const [db, tx] = [await holder(), await client.begin()];
+    const { first, last } = (await tx.on(name).invite(db.read))!;
+    await db.sql(...first.split("; ").slice(0, 2), TAKE);
+    await db.run(last);
+    expect(await tx.commit()).toMatchObject(notJoined("rolled back"));
+    expect(await free()).toBe("10,10");
+  });
+
+  test("a vote tells an unused ticket from a part that has rolled back, and from a lost row", async () => {
+    const { client, name, holder, sql } = await site("votes");
+    const db = await holder();
+    const after = (use: (ticket: string) => Promise<unknown>) => client.transact((tx) => tx.on(name).invite(use));
+    expect(await after(db.read)).toMatchObject(notJoined("Nobody joined with ticket 1 in this database."));
+    expect(await after((ticket) => db.part(ticket, "SELECT nothing").catch(String))).toMatchObject(
+      notJoined("rolled back"),
+    );
+    expect(await after(() => sql("DELETE FROM nemcon_tickets"))).toMatchObject(notJoined("no longer has ticket 1"));
+  });
+
+  test.for(["rolled back", "is at work", "has prepared", "was aborted"] as const)(
+    "a request that read its ticket in time can't join after another holder %s",
+    async (state) => {
+      const { client, name, holder, free } = await site(state.replaceAll(" ", ""));
+      const [one, other, tx] = [await holder(), await holder(), await client.begin()];
+      await other.sql("SET innodb_lock_wait_timeout = 1");
+      const row = (await tx.on(name).invite(one.read))!;
+      await one.run(`${row.first}; ${TAKE}`);
+      if (state !== "is at work") await one.run(state === "rolled back" ? row.abandon : row.last);
+      if (state === "was aborted") await tx.abort().then(free);
+      const isLocked = state === "is at work" || state === "has prepared";
+      await expect(other.run(row.first)).rejects.toThrow(
+        isLocked ? /Lock wait/ : /nemcon: this ticket is in use, used or over/,
+      );
+      await other.run(row.abandon).catch(other.close);
+      if (state === "is at work") await one.run(row.last);
+      if (state !== "was aborted") expect((await tx.commit()).kind).toBe(isLocked ? "committed" : "aborted");
+      expect(await free()).toBe(isLocked ? "9,10" : "10,10");
+    },
+  );
+
+  test("a ticket is refused in a copy of the database, and where the part could be lost", async () => {
+    const { client, name, holder, free } = await site("original");
+    const tables = ["marks", "tickets"].map((each) => `CREATE TABLE nemcon_${each} LIKE ${name}.nemcon_${each}`);
+    await server().create("copied", ...STOCK, ...tables);
+    const refusal = async (database: string, setUp: string) => {
+      const [db, tx] = [await holder("root", database), await client.begin()];
+      const error = await tx.on(name).invite((ticket) => db.sql(setUp).then(() => db.part(ticket, TAKE).catch(String)));
+      expect((await tx.commit()).kind).toBe("aborted");
+      return error;
+    };
+    expect(await refusal("copied", `INSERT INTO nemcon_tickets TABLE ${name}.nemcon_tickets`)).toContain(
+      "nemcon: this ticket is for another server or database'",
+    );
+    expect(await server().sql("copied", "SELECT state FROM nemcon_tickets")).toEqual([["unused"]]);
+    expect(await refusal(name, "SET sql_log_bin = 0")).toContain("nemcon: the connection needs sql_log_bin = ON'");
+    expect(await refusal(name, "SET xa_detach_on_prepare = 0")).toContain("xa_detach_on_prepare = ON'");
+    expect(await free()).toBe("10,10");
+  });
+
+  test("an abort cancels the part's statement, keeps its connection, and rolls back what it prepares later", async () => {
+    const { client, name, holder, free } = await site("cancels");
+    const [db, other, tx] = [await holder(), await holder(), await client.begin()];
+    await other.sql("BEGIN", "SELECT 1 FROM stock WHERE id = 2 FOR UPDATE");
+    const row = await tx.on(name).invite(db.join);
+    const waited = db.sql(TAKE, "UPDATE stock SET free = 0 WHERE id = 2").catch((error) => error.errno);
+    await waiting();
+    await tx.abort();
+    expect(await waited).toBe(1317);
+    await other.sql("ROLLBACK");
+    await db.run(row.last).catch(db.close);
+    expect(await free()).toBe("10,10");
+    await until("the outcome is known", async () => (await other.sql(row.outcome)).join() === "aborted");
+  });
+
+  test.for([
+    [0, 1],
+    [1, 0],
+  ])("a call that reads the row of another call aborts, with the tickets %i and %i", async (order) => {
+    const { client, name, holder, free } = await site(`calls${order.join("")}`);
+    const calls = (tx: Transaction, id: number) =>
+      tx.on(name).invite((first) =>
+        tx.on(name).invite(async (second) => {
+          // Both use one connection, whose number therefore names neither.
+          const [db, tickets] = [await holder(), [first, second]];
+          await db.part(tickets[order[0]!]!, TAKE);
+          await db.part(tickets[order[1]!]!, `SELECT free FROM stock WHERE id = ${id}`).catch(String);
+        }),
+      );
+    expect((await client.transact((tx) => calls(tx, 2))).kind).toBe("committed");
+    expect(await client.transact((tx) => calls(tx, 1))).toMatchObject({
+      detail: expect.stringContaining("own earlier call"),
+    });
+    expect(await free()).toBe("9,10");
+  });
+
+  test("a deadlock over two databases ends with one rerun", async () => {
+    const sites = [await site("east"), await site("west")];
+    const met = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    let runs = 0;
+    const order = (own: number) =>
+      sites[0]!.client.transact(async (tx) => {
+        runs += 1;
+        for (const { name, holder } of [sites[own]!, sites[1 - own]!]) {
+          await tx.on(name).invite(async (ticket) => (await holder()).part(ticket, TAKE));
+          met[own]!.resolve();
+          await met[1 - own]!.promise;
+        }
+      });
+    expect((await Promise.all([order(0), order(1)])).map(({ kind }) => kind)).toEqual(["committed", "committed"]);
+    expect([runs, await sites[0]!.free(), await sites[1]!.free()]).toEqual([3, "8,10", "8,10"]);
+  });
+
+  test("a ticket names the tables that are not InnoDB's, and its last list notices a write by a trigger", async () => {
+    const setUp = [
+      "CREATE TABLE `Old Log` (n int) ENGINE = MyISAM",
+      "CREATE TRIGGER logs AFTER DELETE ON stock FOR EACH ROW INSERT INTO `Old Log` VALUES (1)",
+    ];
+    const { client, name, holder, free } = await site("engines", { setUp });
+    const db = await holder();
+    const tx = await client.begin();
+    expect(await tx.on(name).invite((ticket) => db.part(ticket, TAKE, "TABLE `Old Log`", "DO 1 / 0"))).toMatchObject({
+      unsafe_tables: "old log",
+    });
+    expect((await tx.commit()).kind).toBe("committed");
+    const deletion = client.transact((other) =>
+      other.on(name).invite((ticket) => db.part(ticket, "DELETE FROM stock")),
+    );
+    await expect(deletion).rejects.toThrow(/nemcon: .* not InnoDB, and no rollback undoes that write'/);
+    expect(await free()).toBe("9,10");
+  });
+
+  test("a holder may still work through the coordinator, also beside its part", async () => {
+    const { client, name, holder, free } = await site("mixed");
+    const db = await holder();
+    const outcome = await client.transact(async (tx) => {
+      await tx.on(name).invite((ticket) => client.join(ticket, (own) => own.on(name).sql(TAKE)));
+      await tx.on(name).invite((ticket) =>
+        client.join(ticket, async (own) => {
+          await db.part(ticket, "UPDATE stock SET free = 0 WHERE id = 2");
+          await own.on(name).send("events", 1);
+        }),
+      );
+    });
+    expect([outcome.kind, await free()]).toEqual(["committed", "9,0"]);
+  });
+
+  test("without the setting there is no table of tickets", async () => {
+    const { client, name, free, sql } = await site("plain", { flags: { parts: "refused" } });
+    await client.transact((tx) => tx.on(name).invite((ticket) => client.join(ticket, (own) => own.on(name).sql(TAKE))));
+    expect([await free(), await sql("SHOW TABLES LIKE 'nemcon_tickets'")]).toEqual(["9,10", []]);
+  });
+});
