@@ -6,7 +6,7 @@ import { z } from "zod";
 
 /**
  * `own` and `branch` are Node's routes on PostgreSQL, and `mysql` is its branch route on MariaDB and MySQL.
- * `shared` is the branch route of SQLAlchemy and Django.
+ * `shared` is the branch route of SQLAlchemy and Django. `xa` is any stack's part on MySQL.
  */
 export const IMPLEMENTATIONS = [
   "own",
@@ -19,8 +19,15 @@ export const IMPLEMENTATIONS = [
   "rails",
   "laravel",
   "go",
+  "xa",
 ] as const;
 export type Implementation = (typeof IMPLEMENTATIONS)[number];
+
+/** Several: a request may abort or run again where any of them may. */
+export type Implementations = Implementation | readonly Implementation[];
+
+export const isAmong = (own: Implementations, list: readonly Implementation[] = []): boolean =>
+  [own].flat().some((each) => list.includes(each));
 
 const implementations = z.array(z.enum(IMPLEMENTATIONS));
 
@@ -43,7 +50,12 @@ const contractCase = z.strictObject({
   joined: z.array(z.number()).default([]),
   /** The requests are calls of one transaction, whose tickets are used in this order. */
   calls: z.array(z.number()).optional(),
-  database: z.enum(["postgres", "mysql"]).optional(),
+  /** `mysql` includes `xa`, which is only for parts on MySQL. */
+  database: z.enum(["postgres", "mysql", "xa"]).optional(),
+  /** It is right only at repeatable read or above. */
+  needsGapLocks: z.boolean().default(false),
+  /** In place of `holds`, for a part on MySQL at repeatable read. */
+  holdsOnOneSnapshot: z.string().optional(),
   /** Where a request may lose a conflict, and run again. */
   retried: z.union([z.literal(true), implementations]).default([]),
   /** Where it may abort, with a cause that matches. Everywhere else it must commit. */

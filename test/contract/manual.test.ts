@@ -21,6 +21,7 @@ const GROUPS: [string, readonly Implementation[]][] = [
   ["Rails", ["rails"]],
   ["Laravel", ["laravel"]],
   ["Go", ["go"]],
+  ["parts on MySQL", ["xa"]],
 ];
 
 function whereOf(implementations: readonly Implementation[]): string {

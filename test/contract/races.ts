@@ -3,8 +3,8 @@
 import fc from "fast-check";
 import { test } from "vitest";
 import { byTier, firstSeed } from "../support/counts.ts";
-import { caseOf, type Implementation } from "./cases.ts";
-import { expectCase, type SharedStage } from "./suite.ts";
+import { caseOf, type Implementations } from "./cases.ts";
+import { databasesOf, expectCase, type SharedStage } from "./suite.ts";
 
 const COUNT = "SELECT count(*) FROM booking WHERE room = 7";
 const BOOK = "INSERT INTO booking SELECT id, {guest} FROM room WHERE {read} = 0";
@@ -23,7 +23,7 @@ const FAMILIES = [
     ],
   },
   { holds: BOOKED_ONCE, only: "postgres", bodies: [["SELECT 1 FROM pg_advisory_xact_lock(7)", COUNT, BOOK]] },
-  { holds: BOOKED_ONCE, only: "mysql", bodies: [[`${COUNT} FOR UPDATE`, BOOK]] },
+  { holds: BOOKED_ONCE, only: "gap locks", bodies: [[`${COUNT} FOR UPDATE`, BOOK]] },
   {
     holds: ALL_COUNTED,
     bodies: [
@@ -36,24 +36,26 @@ const FAMILIES = [
 /** What handlers do before their transaction. None of it changes what is right. */
 const PRELUDES = [[], ["SELECT free FROM stock WHERE id = 2"], ["BEGIN", "INSERT INTO seen VALUES (1)", "ROLLBACK"]];
 
-function races(database: string) {
-  return fc.constantFrom(...FAMILIES.filter(({ only = database }) => only === database)).chain(({ holds, bodies }) => {
-    const request = fc.record({
-      prelude: fc.constantFrom(...PRELUDES),
-      body: fc.constantFrom(...bodies),
-      end: fc.constantFrom("commits", "commits", "commits", "aborts", "plain"),
+function races(features: readonly string[]) {
+  return fc
+    .constantFrom(...FAMILIES.filter(({ only }) => only === undefined || features.includes(only)))
+    .chain(({ holds, bodies }) => {
+      const request = fc.record({
+        prelude: fc.constantFrom(...PRELUDES),
+        body: fc.constantFrom(...bodies),
+        end: fc.constantFrom("commits", "commits", "commits", "aborts", "plain"),
+      });
+      const order = fc.array(fc.nat(5), { minLength: 30, maxLength: 30 });
+      return fc.tuple(fc.array(request, { minLength: 2, maxLength: 3 }), order).map(([requests, picks]) => {
+        const queues = requests.map(({ prelude, body, end }, at) => [
+          ...[...prelude, "BEGIN", ...body, "COMMIT"].map((sql) => `${at + 1}a ${sql.replace("{guest}", String(at))}`),
+          ...(end === "plain" ? [] : [`${at + 1} ${end}`]),
+        ]);
+        const steps = [...picks.flatMap((pick) => queues[pick % queues.length]!.shift() ?? []), ...queues.flat()];
+        const joined = requests.flatMap(({ end }, at) => (end === "plain" ? [] : [at + 1]));
+        return caseOf({ case: "race", steps, holds, joined, retried: true });
+      });
     });
-    const order = fc.array(fc.nat(5), { minLength: 30, maxLength: 30 });
-    return fc.tuple(fc.array(request, { minLength: 2, maxLength: 3 }), order).map(([requests, picks]) => {
-      const queues = requests.map(({ prelude, body, end }, at) => [
-        ...[...prelude, "BEGIN", ...body, "COMMIT"].map((sql) => `${at + 1}a ${sql.replace("{guest}", String(at))}`),
-        ...(end === "plain" ? [] : [`${at + 1} ${end}`]),
-      ]);
-      const steps = [...picks.flatMap((pick) => queues[pick % queues.length]!.shift() ?? []), ...queues.flat()];
-      const joined = requests.flatMap(({ end }, at) => (end === "plain" ? [] : [at + 1]));
-      return caseOf({ case: "race", steps, holds, joined, retried: true });
-    });
-  });
 }
 
 /** Calls of one transaction follow each other, so their handlers are right without a lock. */
@@ -72,16 +74,23 @@ const calls = fc
       aborts: {
         request: "",
         remedy: "",
-        cause: "booking",
-        in: ["own", "sqlalchemy", "django", "spring", "rails", "laravel", "go"],
+        cause: "booking|own earlier call",
+        in: ["own", "sqlalchemy", "django", "spring", "rails", "laravel", "go", "xa"],
       },
     }),
   );
 
 /** A failure prints its seed, which the variable SEED repeats. */
-export function testRaces(stage: SharedStage, implementation: Implementation): void {
+export function testRaces(
+  stage: SharedStage,
+  implementation: Implementations,
+  hasGapLocks = implementation === "mysql",
+): void {
   const numRuns = byTier({ quick: 16, ci: 16, soak: 200 });
-  const all = fc.oneof({ arbitrary: races(implementation === "mysql" ? "mysql" : "postgres"), weight: 4 }, calls);
+  const all = fc.oneof(
+    { arbitrary: races([...databasesOf(implementation), ...(hasGapLocks ? ["gap locks"] : [])]), weight: 4 },
+    calls,
+  );
   test("generated handlers keep their invariant in any order, with and without tickets", () =>
     fc.assert(
       fc.asyncProperty(all, (given) => expectCase(stage, implementation, given, given.joined)),

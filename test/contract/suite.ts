@@ -10,7 +10,7 @@ import { sharedCoordinator, sharedServer, takeMessages } from "../integration/da
 import { shared } from "../orm/shared.ts";
 import { isPostgres, type ServerKind } from "../support/database-servers.ts";
 import { outboxDefinition } from "../support/outbox.ts";
-import { rules, type ContractCase, type Implementation } from "./cases.ts";
+import { isAmong, rules, type ContractCase, type Implementations } from "./cases.ts";
 import { PLANNED_ABORT, play, requestsOf, type Played, type Stage } from "./play.ts";
 import type { Puppet } from "./puppet.ts";
 
@@ -39,7 +39,7 @@ async function judgeOf(kind: ServerKind, url: string) {
   return { rows: async (text: string) => (await db.query({ text, rowMode: "array" })).rows, end: () => db.end() };
 }
 
-type StartPuppet = (
+export type StartPuppet = (
   url: string,
   caller: Pick<EnlistOptions, "client" | "participant">,
   coordinatorUrl: string,
@@ -52,7 +52,7 @@ export function sharedStages(kind: ServerKind) {
     shared(`contract-${kind}-${name}`, async () => {
       const participant = `${kind.replace("-", "")}${name}`;
       const schema = Object.entries(TABLES).map(([table, columns]) => `CREATE TABLE ${table} (${columns})`);
-      if ("outbox" in flags) schema.push(outboxDefinition("postgres"));
+      if ("outbox" in flags) schema.push(outboxDefinition(isPostgres(kind) ? "postgres" : "mariadb"));
       await server().create(participant, ...schema, "CREATE INDEX by_room ON booking (room)");
       const url = server().urlOf(participant);
       const database = isPostgres(kind) ? url : `${url}?collation=utf8mb4_unicode_ci${moreOfAddress}`;
@@ -109,7 +109,7 @@ export function choicesOf(given: ContractCase): number[][] {
 /** Fails unless the case ends as it allows, with these requests joined. */
 export async function expectCase(
   stage: SharedStage,
-  implementation: Implementation,
+  implementation: Implementations,
   given: ContractCase,
   joined: readonly number[],
 ) {
@@ -118,7 +118,7 @@ export async function expectCase(
   expect(sent, story).toEqual(given.sent);
   const aborted = played.find(({ outcome }) => outcome !== "committed" && outcome !== PLANNED_ABORT);
   if (aborted !== undefined) {
-    expect(given.aborts?.in ?? [], `It must commit: ${story}`).toContain(implementation);
+    expect(isAmong(implementation, given.aborts?.in), `It must commit: ${story}`).toBe(true);
     expect(aborted.outcome).toMatch(new RegExp(given.aborts!.cause, "i"));
     if (played.length === 1) {
       const untouched = await stage().run({ ...given, steps: [], calls: undefined }, []);
@@ -127,7 +127,7 @@ export async function expectCase(
     }
   }
   expect(holds, `${given.holds} must hold: ${story}`).toBe(true);
-  if (given.retried !== true && !given.retried.includes(implementation))
+  if (given.retried !== true && !isAmong(implementation, given.retried))
     expect(
       played.filter(({ runs }) => runs > 1),
       `Nothing may run twice: ${story}`,
@@ -138,10 +138,15 @@ export async function expectCase(
   expect([answersOf(played), tables]).toEqual([answersOf(plain.played), plain.tables]);
 }
 
-export function describeContract(stage: SharedStage, implementation: Implementation, chosen = rules): void {
-  const database = implementation === "mysql" ? "mysql" : "postgres";
+export function databasesOf(implementation: Implementations): string[] {
+  if (isAmong(implementation, ["xa"])) return ["mysql", "xa"];
+  return implementation === "mysql" ? ["mysql"] : ["postgres"];
+}
+
+export function describeContract(stage: SharedStage, implementation: Implementations, chosen = rules): void {
+  const databases = databasesOf(implementation);
   for (const { rule, cases } of chosen) {
-    const own = cases.filter((each) => (each.database ?? database) === database);
+    const own = cases.filter(({ database }) => database === undefined || databases.includes(database));
     if (own.length > 0)
       describe(`rule: ${rule}`, () => {
         test.for(own.map((each) => [each.case, each] as const))("%s", async ([, given]) => {

@@ -52,7 +52,7 @@ cases:
       request: writes in a `READ ONLY` transaction
       remedy: correct the code
       cause: READ ONLY
-      in: [branch, mysql]
+      in: [branch, mysql, xa]
   - case: a local setting ends with its transaction
     database: postgres
     steps: [a BEGIN, a SET LOCAL search_path = nowhere, a COMMIT, a SELECT id FROM room]
@@ -71,7 +71,7 @@ cases:
 elsewhere:
   - request: "leaves a local transaction open, or in Node keeps a connection unused for 5 seconds after its response"
     remedy: "end the transaction, and release the connection, before the response"
-    in: [own, branch, mysql, sqlalchemy, django, shared, spring, rails, laravel, go]
+    in: [own, branch, mysql, sqlalchemy, django, shared, spring, rails, laravel, go, xa]
     test: test/integration/databases/enlist/handlers.ts
   - request: "calls a function that changes a setting, where one function of the database has `set_config(name, value, true)` and another has `false`"
     remedy: "make all functions set it in the same way, with a constant `is_local`"

@@ -14,6 +14,7 @@ cases:
         "1a INSERT INTO seen VALUES ({read})",
       ]
     holds: (SELECT n FROM seen) = 5
+    holdsOnOneSnapshot: (SELECT n FROM seen) IN (5, 10)
   - case: no write cycle (G0)
     steps:
       [
@@ -80,6 +81,7 @@ cases:
       ]
     joined: [1]
     holds: (SELECT min(n) = max(n) AND max(n) < 3 FROM seen)
+    holdsOnOneSnapshot: (SELECT count(*) = 2 AND max(n) < 3 FROM seen)
   - case: repeatable read sees no new row (PMP)
     steps:
       [
@@ -93,10 +95,10 @@ cases:
       ]
     holds: NOT EXISTS (SELECT n FROM seen WHERE n > 0)
     aborts: &stronger
-      request: asks for stronger isolation than its pool has
+      request: asks for stronger isolation than its pool has, or in a part on MySQL for any other
       remedy: set the option `isolation`, or the pool's level
       cause: isolation
-      in: [own, sqlalchemy, django, shared, spring, rails, laravel, go]
+      in: [own, sqlalchemy, django, shared, spring, rails, laravel, go, xa]
   - case: repeatable read has no read skew (G-single)
     steps:
       [

@@ -47,6 +47,68 @@ cases:
         2a COMMIT,
       ]
     holds: (SELECT count(*) FROM booking) = 1
+  - case: a subquery and a common table expression after a row lock see what the last holder wrote
+    database: xa
+    steps:
+      [
+        1a BEGIN,
+        1a SELECT id FROM room FOR UPDATE,
+        2a SELECT free FROM stock,
+        2a BEGIN,
+        2a SELECT id FROM room FOR UPDATE,
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1a COMMIT,
+        "2a SELECT (SELECT count(*) FROM booking) + 10 * count(*) FROM (SELECT guest FROM `booking` LIMIT 5) b WHERE ') select' <> '' # )",
+        "2a INSERT INTO seen VALUES ({read})",
+        "2a SELECT n FROM (WITH b AS (SELECT guest FROM booking) SELECT count(*) AS n FROM b) c;",
+        "2a INSERT INTO seen VALUES ({read})",
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT sum(n) FROM seen) = 12
+  - case: a UNION after a row lock does not read an older snapshot
+    database: xa
+    steps:
+      [
+        2a SELECT free FROM stock,
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1 commits,
+        2a BEGIN,
+        2a SELECT id FROM room FOR UPDATE,
+        2a SELECT count(*) FROM booking UNION ALL SELECT count(*) FROM seen,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT count(*) FROM booking) = 1
+    aborts:
+      request: at repeatable read sends a `UNION` after a read that has ended, and after a write or a lock
+      remedy: use read committed
+      cause: UNION
+      in: [xa]
+  - case: '"find, then insert" runs once'
+    database: xa
+    steps:
+      [
+        1a BEGIN,
+        2a BEGIN,
+        1a SELECT count(*) FROM booking WHERE room = 1,
+        2a SELECT count(*) FROM booking WHERE room = 2,
+        "1a INSERT INTO booking VALUES (1, 1)",
+        "2a INSERT INTO booking VALUES (2, 2)",
+        1a COMMIT,
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT count(*) FROM booking) = 2
+  - case: a session's lock on MySQL does not end before the decision
+    database: xa
+    steps: [a INSERT INTO seen VALUES (1), "a SELECT GET_LOCK('a', 0)", a SELECT RELEASE_ALL_LOCKS()]
+    aborts:
+      request: takes a lock for the session, by `pg_advisory_lock` or `GET_LOCK`
+      remedy: use `pg_advisory_xact_lock`, or lock a row
+      cause: GET_LOCK
+      in: [xa]
   - case: a read after an advisory lock sees what the last holder wrote
     database: postgres
     steps:
@@ -102,6 +164,7 @@ cases:
       in: [branch, mysql, shared, spring, rails, laravel, go]
   - case: a gap lock keeps a second booking out
     database: mysql
+    needsGapLocks: true
     steps:
       [
         1a BEGIN,

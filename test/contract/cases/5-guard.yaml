@@ -33,6 +33,19 @@ cases:
     joined: [1, 2]
     holds: (SELECT free FROM stock WHERE id = 1) = 8
     retried: true
+  - case: the write has a join, or an order and a limit
+    database: xa
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1,
+        2a SELECT free FROM stock WHERE id = 1,
+        3a SELECT free FROM stock WHERE id = 2,
+        "2a UPDATE `stock` AS s JOIN room r ON r.id = 7 SET s.`free` = {read} - 1 WHERE s.id = 1 AND ' where ' <> ''",
+        "3a UPDATE LOW_PRIORITY IGNORE stock SET free = (SELECT {read} - 1 FROM room WHERE id = 7) ORDER BY id DESC LIMIT 1;",
+      ]
+    joined: [1, 2, 3]
+    holds: (SELECT sum(free) FROM stock) = 26
+    retried: true
   - case: the first request's caller aborts
     steps:
       [

@@ -18,8 +18,8 @@ cases:
     aborts: &unseen
       request: reads a table that another call of the same transaction has changed, in a service that can't share a session
       remedy: let the service [share one](../use/calls.md#flows), merge the calls, or set `independentCalls` (`independent_calls`) if they use different rows
-      cause: booking
-      in: [own, sqlalchemy, django, spring, rails, laravel, go]
+      cause: booking|own earlier call
+      in: [own, sqlalchemy, django, spring, rails, laravel, go, xa]
   - case: the later call has the first ticket
     steps: *booking
     calls: [2, 1]

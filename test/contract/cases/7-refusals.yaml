@@ -27,6 +27,18 @@ cases:
     database: mysql
     steps: [a INSERT INTO seen VALUES (1), a TRUNCATE booking]
     aborts: *alone
+  - case: a change of the session on MySQL
+    database: xa
+    steps: [a INSERT INTO seen VALUES (1), a SET foreign_key_checks = 0]
+    aborts: &unlisted
+      request: sends `SET`, `USE`, `XA`, `LOCK TABLES` or [another statement that a part can't take](../internals/packages.md#what-a-handler-may-send)
+      remedy: set the value where the pool connects, or do that in a request without a ticket
+      cause: SET|CREATE
+      in: [xa]
+  - case: a temporary table in a comment that MySQL runs
+    database: xa
+    steps: [a INSERT INTO seen VALUES (1), a /*!50000 CREATE TEMPORARY TABLE kept (n int) */]
+    aborts: *unlisted
 elsewhere:
   - request: "waits for a connection while Node's pool gives none to any joined request for 3 seconds, or until the timeout of Python's pool"
     remedy: "enlarge the pool: a request keeps its connection while it calls other services"

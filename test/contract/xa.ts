@@ -1,0 +1,48 @@
+/** Runs the contract against a service that joins on MySQL by XA. */
+
+import { describe } from "vitest";
+import { inSoak } from "../support/counts.ts";
+import { isMissing } from "../support/database-servers.ts";
+import { rules, type ContractCase, type Implementation } from "./cases.ts";
+import type { Puppet } from "./puppet.ts";
+import { testRaces } from "./races.ts";
+import { describeContract, sharedStages, type StartPuppet } from "./suite.ts";
+
+export const LEVELS = ["read committed", "repeatable read"] as const;
+export type Level = (typeof LEVELS)[number];
+
+type Arguments = Parameters<StartPuppet>;
+type StartXaPuppet = (url: string, level: Level, caller: Arguments[1], coordinatorUrl: string) => Promise<Puppet>;
+
+function atLevel(given: ContractCase, level: Level): ContractCase[] {
+  if (level === "read committed") return given.needsGapLocks ? [] : [given];
+  return [{ ...given, holds: given.holdsOnOneSnapshot ?? given.holds }];
+}
+
+/**
+ * @param name of its databases, in letters
+ * @param stack whose aborts apply beside those of `xa`
+ * @param usualLevel the only one outside the soak
+ * @param flags of the participant, such as `outbox`
+ */
+export function describeXa(
+  name: string,
+  stack: Implementation,
+  usualLevel: Level,
+  start: StartXaPuppet,
+  flags = {},
+): void {
+  describe.skipIf(isMissing("mysql"))(`${name} on MySQL`, () => {
+    const stages = sharedStages("mysql");
+    describe.for(inSoak ? LEVELS : [usualLevel])("at %s", (level) => {
+      const stage = stages(
+        name + level.replace(" ", ""),
+        (url, caller, coordinatorUrl) => start(url, level, caller, coordinatorUrl),
+        { parts: "allowed", ...flags },
+      );
+      const chosen = rules.map((rule) => ({ ...rule, cases: rule.cases.flatMap((each) => atLevel(each, level)) }));
+      describeContract(stage, ["xa", stack], chosen);
+      testRaces(stage, ["xa", stack], level === "repeatable read");
+    });
+  });
+}
