@@ -160,7 +160,7 @@ class Actor {
       (ended) => (ended.kind === "aborted" ? `${ended.reason} ${ended.detail}` : ended.kind),
       (error: Error) => error.message,
     );
-    return { ...this.played, outcome: this.failure ?? outcome };
+    return { ...this.played, outcome: this.failure === null ? outcome : `${this.failure} ${outcome}` };
   }
 
   private async callWithTicketsAhead(tx: Transaction, order: readonly number[], tickets: string[]): Promise<void> {

@@ -45,7 +45,7 @@ export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTabl
   const [branch, fence] = [xid(partName(owner, id)), fenceOf(partName(owner, id))];
   const row = `owner = '${owner}' AND id = ${ascii(id)}`;
   const hasFence = `IS_USED_LOCK(${fence}) <=> CONNECTION_ID()`;
-  const outcome = `SELECT state FROM nemcon_tickets WHERE ${row}`;
+  const state = `SELECT state FROM nemcon_tickets WHERE ${row}`;
   const refusal = failureUnless([
     [`${PLACE} = ${place}`, "this ticket is for another server or database"],
     ["@@xa_detach_on_prepare", "the connection needs xa_detach_on_prepare = ON"],
@@ -59,7 +59,7 @@ export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTabl
             "join as the user of the participant, or grant that user CONNECTION_ADMIN",
           ] as const,
         ]),
-    [`${hasFence} AND (${outcome} FOR SHARE) <=> 'committed'`, "this ticket is in use, used or over"],
+    [`${hasFence} AND (${state} FOR SHARE) <=> 'committed'`, "this ticket is in use, used or over"],
   ]);
   const first = [
     // This commits alone, so the ticket stays used after a rollback. Only the session that has used it gets the fence.
@@ -76,7 +76,8 @@ export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTabl
     ),
     // XA END fails unless this session has the part. XA ROLLBACK alone would end the prepared part of an earlier request.
     abandon: [`XA END ${branch}`, `XA ROLLBACK ${branch}`, release].join("; "),
-    outcome,
+    // At read uncommitted a plain query would show the part's own `committed` before the decision.
+    outcome: `SELECT COALESCE((${state} FOR SHARE SKIP LOCKED), 'joined') AS state FROM nemcon_tickets WHERE ${row}`,
   };
 }
 

@@ -66,6 +66,23 @@ cases:
       ]
     joined: [1, 2]
     holds: (SELECT sum(n) FROM seen) = 12
+  - case: a look at the schema takes the snapshot too
+    database: xa
+    steps:
+      [
+        2a SHOW TABLES,
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1 commits,
+        2a BEGIN,
+        2a SELECT id FROM room FOR UPDATE,
+        2a SELECT count(*) FROM booking,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        2a SELECT count(*) > 0 FROM information_schema.tables WHERE table_schema = DATABASE(),
+        "2a INSERT INTO seen VALUES ({read})",
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT count(*) FROM booking) = 1 AND (SELECT n FROM seen) = 1
   - case: a UNION after a row lock does not read an older snapshot
     database: xa
     steps:

@@ -24,6 +24,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     const { client, name, holder, free } = await site(`${end}s`);
     const [db, tx] = [await holder(), await client.begin()];
     const row = await tx.on(name).invite((ticket) => db.part(ticket, TAKE));
+    await db.sql("SET SESSION TRANSACTION ISOLATION LEVEL READ UNCOMMITTED");
     expect(await db.sql(row.outcome)).toEqual([["joined"]]);
     expect(await server().prepared()).toHaveLength(1);
     expect((await tx[end]()).kind).toBe(outcome);
