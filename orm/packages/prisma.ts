@@ -1,5 +1,5 @@
 /**
- * The private shape of the queries of Prisma's adapter for PostgreSQL. `enlist` is given only the pool, so the shape
+ * The private shape of the queries of Prisma's adapters for PostgreSQL and MySQL. `enlist` is given only the pool, so the shape
  * can't be checked at start-up. It is checked on the first write that passes `prismaExtension`.
  */
 
@@ -13,8 +13,9 @@ const recognised = new WeakMap<object, boolean>();
 
 /** The adapter does not name itself in its queries. */
 export function isOfPrisma(config: string | object): boolean {
-  if (typeof config === "string" || !/^(name,)?text,values,rowMode,types$/.test(Object.keys(config).join()))
-    return false;
+  const keys = typeof config === "string" ? "" : Object.keys(config).join();
+  if (keys === "sql,rowsAsArray,dateStrings,autoJsonMap,jsonStrings,bitOneIsBoolean,typeCast") return true;
+  if (!/^(name,)?text,values,rowMode,types$/.test(keys)) return false;
   return /["'`]text["'`]\s*&&|["'`]text["'`]\s*===?\s*\w+\s*&&/.test(String(memberAt(config, "types.getTypeParser")));
 }
 

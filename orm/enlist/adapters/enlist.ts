@@ -17,6 +17,8 @@ import { pgDriver } from "../routes/postgres/driver.ts";
 import { PgRoutes } from "../routes/postgres/routes.ts";
 import { serviceOf, type Service } from "./service.ts";
 import { sqliteRoutes } from "../routes/sqlite/driver.ts";
+import { XA_DIALECT, xaDriver } from "../routes/xa/driver.ts";
+import { XaParts } from "../routes/xa/parts.ts";
 
 const ENLISTED = Symbol.for("nemcon.enlisted");
 
@@ -54,12 +56,13 @@ function routesOf(found: FoundPool, options: EnlistOptions): [PoolDriver, Enlist
   if (found.dialect === "pg") return [pgDriver, new ComparedPool(found, branchOptions(options), samplePg)];
   if (found.dialect === "mysql2")
     return [mysqlDriver, new ComparedPool(found, branchOptions(options), sampleCheckedMysql)];
+  if (found.dialect === XA_DIALECT) return [xaDriver, new XaParts(found, options)];
   if (found.dialect === "better-sqlite3") return sqliteRoutes(found, branchOptions(options));
   if (found.dialect.startsWith("sqlite"))
     throw invalid(
       'enlist does not support the package sqlite3. Give Knex the client "better-sqlite3". With Sequelize, send joined work by service.query of enlistSqlite (docs/use/orms.md#on-sqlite).',
     );
   if (/^(mysql|mariadb)$/.test(found.dialect))
-    throw invalid(`enlist does not support the package ${found.dialect}. Use mysql2 in its place.`);
+    throw invalid(`enlist does not support the package ${found.dialect} in this form. Use mysql2 in its place.`);
   throw invalid(`enlist does not support the driver ${found.dialect} (docs/use/orms.md).`);
 }

@@ -17,7 +17,7 @@ interface PrismaOperation {
 }
 
 const OTHER_POOL =
-  "Prisma has written through a pool that is not enlisted, and that write has committed. Pass the enlisted pool to PrismaPg, which takes it only if both use one copy of the package pg.";
+  "Prisma has written through a pool that is not enlisted, and that write has committed. Pass the enlisted pool to PrismaMariaDb or PrismaPg. The latter takes it only if both use one copy of the package pg.";
 /** Another extension may answer a read from its cache, and an empty batch sends nothing. */
 const ALWAYS_SENT = /^(create|update|upsert|delete|\$executeRaw\w*)$/;
 

@@ -56,6 +56,7 @@ export function failureResponse(failure: unknown): FailureResponse {
 
 /** The participant cancels the lock wait of an aborted transaction. A statement_timeout differs only in its text. */
 export function isCancelled(failure: unknown): boolean {
+  if (propertyOf(failure, "code") === "ER_QUERY_INTERRUPTED") return true;
   return propertyOf(failure, "code") === "57014" && String(failure).endsWith("due to user request");
 }
 

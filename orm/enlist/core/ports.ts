@@ -79,6 +79,8 @@ export interface PartRoute {
   readonly isolation: IsolationName;
   /** The level of a request without a ticket. Absent: the part reads the latest rows at any level. */
   readonly poolIsolation?: IsolationName | undefined;
+  /** Whether a weaker level is refused too, since its code would see older rows than it expects. Default: false. */
+  readonly refusesOtherLevels?: boolean;
   /** Tries to continue at another level; `isolation` then shows whether it does. Absent: the level is fixed. */
   changeIsolation?(level: IsolationName): Promise<void>;
   readonly connection: object | null;

@@ -266,6 +266,10 @@ export class PoolPart {
 
   private async reachIsolation({ isolation }: Characteristics): Promise<void> {
     const { route } = this;
+    if (isolation !== null && isolation !== route.isolation && route.refusesOtherLevels === true)
+      throw this.refuse(
+        `The request asks for the isolation level ${isolation}, and its connection has ${route.isolation}. Give the pool that level.`,
+      );
     if (isolation === null || !isStronger(isolation, route.isolation)) return;
     this.isRaised = route.poolIsolation !== undefined;
     await this.step(async () => route.changeIsolation?.(isolation));

@@ -3,7 +3,7 @@
  * its rows: MySQL can't keep an UPDATE from waiting, and neither server need count a row that gets the value it has.
  */
 
-import { assignmentsAt, isSymbol, isWord, withNamesQuoted, type Dialect } from "../../../runtime/sql/index.ts";
+import { lockingQueryFor, type Dialect } from "../../../runtime/sql/index.ts";
 import { nativeReplyIn } from "../../../runtime/values/index.ts";
 import type { Refusal } from "../../sql/refusal.ts";
 import type { CallerStatement, ServerGuard } from "../sql-common/server.ts";
@@ -36,17 +36,4 @@ export function guardOf(
       },
     },
   };
-}
-
-/** The query has the UPDATE's parameters in their order, since the values of a prepared statement come in one block. */
-function lockingQueryFor(update: string, dialect: Dialect): string {
-  const tokens = withNamesQuoted(dialect.tokensOf(update), dialect);
-  const startOf = (at: number): number => tokens[at]?.start ?? update.length;
-  const tables = tokens.findIndex((token) => !isWord(token, "UPDATE", "LOW_PRIORITY", "IGNORE"));
-  const set = tokens.findIndex((token) => isWord(token, "SET"));
-  const { items, end } = assignmentsAt(tokens, set + 1);
-  const unused = items.flat().flatMap(({ kind }, at) => (kind === "parameter" ? `? AS nemcon_${at}` : []));
-  const values = unused.length === 0 ? "" : `, (SELECT ${unused.join(", ")}) nemcon_values`;
-  const condition = update.slice(startOf(end), startOf(tokens.findIndex((token) => isSymbol(token, ";"))));
-  return `SELECT 1 FROM ${update.slice(startOf(tables), startOf(set))}${values} ${condition}\nFOR UPDATE`;
 }

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
+import { createPool } from "mariadb";
 import { Pool } from "pg";
 import { enlist, type MessagingService, type EnlistOptions } from "../../../orm/index.ts";
 import type { Untyped } from "../../integration/databases/enlist/servers.ts";
@@ -44,6 +45,34 @@ export function mysqlPuppet(mysql: Untyped, url: string, options: EnlistOptions,
       return Array.isArray(result) ? { rows: texts(result) } : { count: result.affectedRows };
     };
     return { run, release: () => db.release() };
+  });
+}
+
+/** Sends the numbers of an UPDATE as parameters of a prepared statement, as Prisma does. */
+export function mariadbPuppet(url: string, level: string, options: EnlistOptions): Promise<Puppet> {
+  const { port, pathname } = new URL(url);
+  const initSql = `SET SESSION TRANSACTION ISOLATION LEVEL ${level}`;
+  const pool = createPool({
+    host: "127.0.0.1",
+    port: Number(port),
+    user: "root",
+    database: pathname.slice(1),
+    initSql,
+    rowsAsArray: true,
+    connectTimeout: 60_000,
+    acquireTimeout: 60_000,
+  });
+  return serve(enlist(pool, options), pool, async () => {
+    const db = await pool.getConnection();
+    const run = async (sql: string) => {
+      const [, modes] = /^BEGIN (ISOLATION .+)/.exec(sql) ?? [];
+      if (modes !== undefined) await db.query(`SET TRANSACTION ${modes}`);
+      const result = sql.startsWith("UPDATE")
+        ? await db.execute(sql.replaceAll(/\d+/g, "?"), sql.match(/\d+/g)?.map(Number))
+        : await db.query(modes === undefined ? sql.replace(/^BEGIN/, "START TRANSACTION") : "BEGIN");
+      return Array.isArray(result) ? { rows: texts(result) } : { count: result.affectedRows };
+    };
+    return { run, release: () => void db.release() };
   });
 }
 

@@ -3,6 +3,7 @@
 import { propertyOf } from "../../../endings.ts";
 import { knexClientOf } from "../../../packages/knex.ts";
 import { isLibsql, NO_LIBSQL } from "../../../packages/libsql.ts";
+import { mariadbPoolOf } from "../../../packages/mariadb.ts";
 import { mysqlPoolOf } from "../../../packages/mysql2.ts";
 import { pgPoolOf } from "../../../packages/pg.ts";
 import { sequelizeManagerOf } from "../../../packages/sequelize.ts";
@@ -12,6 +13,7 @@ import { SYNCHRONOUS } from "../../routes/sqlite/driver.ts";
 import { ofKnexSqlite } from "../sqlite/knex.ts";
 import { ofTypeOrmSqlite } from "../sqlite/typeorm.ts";
 import { ofKnex } from "./knex.ts";
+import { ofMariadb } from "./mariadb.ts";
 import { ofMysql } from "./mysql2.ts";
 import { ofPg } from "./pg.ts";
 import type { FoundPool } from "./ports.ts";
@@ -31,6 +33,8 @@ export function findPool(target: object): FoundPool {
   if (pg !== null) return ofPg(pg);
   const mysql = mysqlPoolOf(target);
   if (mysql !== null) return ofMysql(mysql);
+  const mariadb = mariadbPoolOf(target);
+  if (mariadb !== null) return ofMariadb(mariadb);
   if (isLibsql(target)) throw invalid(NO_LIBSQL);
   if (["prepare", "exec"].every((name) => typeof propertyOf(target, name) === "function")) throw invalid(SYNCHRONOUS);
   throw invalid(

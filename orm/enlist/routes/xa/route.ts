@@ -1,0 +1,164 @@
+/** Imitates transactions with savepoints, on a connection to MySQL that has joined. */
+
+import {
+  lockingQueryFor,
+  lostUpdateIn,
+  UnlockedReads,
+  withSharedLocks,
+  type Dialect,
+} from "../../../../runtime/sql/index.ts";
+import { propertyOf } from "../../../endings.ts";
+import type { MariadbConnection } from "../../../packages/mariadb.ts";
+import { conflict } from "../../core/conflict.ts";
+import { markOutage } from "../../core/outage.ts";
+import type { DriverStatement, PartRoute } from "../../core/ports.ts";
+import type { TransactionScope } from "../../core/scope-ports.ts";
+import type { XaStatement } from "./driver.ts";
+
+export interface XaRouteOptions extends Pick<PartRoute, "isolation" | "hasCommitted" | "end"> {
+  readonly scope: TransactionScope;
+  readonly connection: MariadbConnection;
+  readonly dialect: Dialect;
+  /** The tables that are not InnoDB's, in lower case. */
+  readonly unsafeTables: readonly string[];
+  readonly hasGuard: boolean;
+}
+
+const LOCAL = "SAVEPOINT nemcon_local";
+/** The data dictionary is read on the transaction's snapshot too. */
+const TAKES_SNAPSHOT = /^(CALL|SHOW|DESCRIBE|DESC|EXPLAIN)$/;
+const WOULD_WAIT = 3572;
+const DEADLOCKS: ReadonlySet<unknown> = new Set([1213, 1614]);
+
+export class XaRoute implements PartRoute {
+  readonly isolation: PartRoute["isolation"];
+  readonly refusesOtherLevels = true;
+  readonly connection: MariadbConnection;
+  readonly hasCommitted: PartRoute["hasCommitted"];
+  readonly end: PartRoute["end"];
+  private readonly options: XaRouteOptions;
+  private readonly unlockedReads = new UnlockedReads();
+  private isReadOnly = false;
+  private hasSnapshot = false;
+  /** Whether the request would have a newer snapshot without a ticket, since the transaction that took it has ended. */
+  private isSnapshotOld = false;
+  private hasLocked = false;
+
+  constructor(options: XaRouteOptions) {
+    this.options = options;
+    this.isolation = options.isolation;
+    this.connection = options.connection;
+    this.hasCommitted = options.hasCommitted;
+    this.end = options.end;
+  }
+
+  /** An error undoes only its statement, so this needs no savepoint. */
+  alone(statement: DriverStatement): Promise<unknown> {
+    return this.send(statement as XaStatement).finally(() => this.endLocal());
+  }
+
+  begin(): Promise<void> {
+    return this.control(LOCAL);
+  }
+
+  setReadOnly(): Promise<void> {
+    this.isReadOnly = true;
+    return Promise.resolve();
+  }
+
+  within(statement: DriverStatement): Promise<unknown> {
+    if (this.isReadOnly && (statement.facts.writes.length > 0 || statement.facts.verb === "CALL"))
+      return Promise.reject(this.options.scope.refuse("A READ ONLY transaction writes."));
+    return this.send(statement as XaStatement);
+  }
+
+  /** A stored function may write, and a rollback of the open transaction would undo that. */
+  async beside(statement: DriverStatement): Promise<{ readonly result: unknown } | null> {
+    if (statement.facts.calls.length > 0) return null;
+    const result = await this.send(statement as XaStatement);
+    this.isSnapshotOld = this.hasSnapshot;
+    return { result };
+  }
+
+  async commit(): Promise<boolean> {
+    this.endLocal();
+    await this.control(`RELEASE ${LOCAL}`);
+    return true;
+  }
+
+  rollback(): Promise<void> {
+    this.endLocal();
+    return this.control(`ROLLBACK TO ${LOCAL}`);
+  }
+
+  private endLocal(): void {
+    this.isReadOnly = false;
+    this.isSnapshotOld = this.hasSnapshot;
+  }
+
+  private async send(statement: XaStatement): Promise<unknown> {
+    const { scope, unsafeTables, hasGuard } = this.options;
+    const { facts } = statement;
+    const unsafe = facts.writes.find((table) => unsafeTables.includes(table));
+    if (unsafe !== undefined)
+      throw scope.refuse(
+        `The table ${unsafe} is not InnoDB's, so no rollback would undo a write. Run ALTER TABLE ${unsafe} ENGINE = InnoDB.`,
+      );
+    const text = this.seeingLatest(statement);
+    const overwritten = this.unlockedReads.note(facts);
+    this.hasSnapshot ||= TAKES_SNAPSHOT.test(facts.verb) || (facts.writes.length === 0 && facts.reads.length > 0);
+    this.hasLocked ||= facts.verb === "CALL" || facts.writes.length > 0 || facts.hasLockingClause;
+    try {
+      if (overwritten !== null && hasGuard && this.isolation !== "serializable")
+        await this.guard(statement, overwritten);
+      return await statement.runAs(this.connection, text);
+    } catch (thrown) {
+      this.failIfLost(thrown);
+      throw thrown;
+    }
+  }
+
+  /** Code that has taken a lock expects its next read to see what the last holder wrote. */
+  private seeingLatest({ text, facts }: XaStatement): string {
+    const isStale = this.isolation === "repeatable read" && this.isSnapshotOld && this.hasLocked;
+    if (!isStale || !facts.isQuery || facts.verb === "SHOW") return text;
+    const locking = withSharedLocks(text, this.options.dialect);
+    if (locking !== null) return locking;
+    throw this.options.scope.refuse(
+      "A UNION, EXCEPT or INTERSECT after a write or a lock would read the request's old snapshot. Give the pool the isolation level read committed.",
+    );
+  }
+
+  /** The second query waits, so that the caller's retry comes after the holder's decision. */
+  private async guard(statement: XaStatement, table: string): Promise<void> {
+    const { scope, dialect } = this.options;
+    if (statement.facts.verb === "WITH")
+      throw scope.refuse(
+        "An UPDATE that begins with WITH can't be guarded after a read. Use a subquery, or read with FOR UPDATE.",
+      );
+    if (statement.facts.verb !== "UPDATE") return;
+    const query = lockingQueryFor(statement.text, dialect);
+    try {
+      await statement.finds(this.connection, `${query} NOWAIT`);
+    } catch (thrown) {
+      if (propertyOf(thrown, "errno") !== WOULD_WAIT) throw thrown;
+      // Without a row, a version column has noticed the holder's write.
+      if (await statement.finds(this.connection, query)) throw scope.fail(conflict(lostUpdateIn(table)));
+    }
+  }
+
+  /** After a deadlock the server has rolled the part back. A cancelled statement may be the participant's doing. */
+  private failIfLost(error: unknown): void {
+    const { scope } = this.options;
+    if (DEADLOCKS.has(propertyOf(error, "errno"))) scope.fail(conflict("The request has lost a deadlock."));
+    else if (/^(XA|70100)/.test(String(propertyOf(error, "sqlState")))) scope.fail(error);
+    else if (propertyOf(error, "fatal") === true) scope.fail(markOutage(error));
+  }
+
+  private async control(sql: string): Promise<void> {
+    await this.connection.query(sql).catch((thrown: unknown) => {
+      this.failIfLost(thrown);
+      throw this.options.scope.fail(thrown);
+    });
+  }
+}
