@@ -284,8 +284,24 @@ on_sqlite = {
     "NAME": file_of("shop"),
     "OPTIONS": {"transaction_mode": "IMMEDIATE", "timeout": NEVER_S},
 }
+# It is empty if MySQL is not installed.
+MYSQL = os.environ.get("MYSQL_URL", "")
+on_mysql = {
+    "ENGINE": "django.db.backends.mysql",
+    "NAME": "market",
+    "USER": "root",
+    "HOST": "127.0.0.1",
+    "PORT": urlsplit(MYSQL).port,
+}
 settings.configure(
-    DATABASES={"default": alias, "other": {**alias}, "shop": on_sqlite, "shop_again": {**on_sqlite}},
+    DATABASES={
+        "default": alias,
+        "other": {**alias},
+        "shop": on_sqlite,
+        "shop_again": {**on_sqlite},
+        "market": on_mysql,
+        "market_again": {**on_mysql},
+    },
     MIDDLEWARE=["nemcon.django.Middleware", f"{__name__}.RenderRejections"],
     ROOT_URLCONF=__name__,
     ALLOWED_HOSTS=["127.0.0.1"],

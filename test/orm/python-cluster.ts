@@ -11,7 +11,7 @@ import { serveParticipant } from "../../participant/index.ts";
 import { loadConfig } from "../../runtime/config/index.ts";
 import { silentLog } from "../../runtime/logs/index.ts";
 import type { PartHosts } from "../../runtime/values/index.ts";
-import { startServer } from "../support/database-servers.ts";
+import { isMissing, startServer } from "../support/database-servers.ts";
 
 const TABLES = [
   "CREATE TABLE account (id int PRIMARY KEY, balance bigint)",
@@ -25,6 +25,14 @@ const SQLITE_TABLES = `
 /** The participants on SQLite, each with its setting for foreign keys. */
 const FILES = { shop: "on", kiosk: "off" };
 
+const MYSQL_TABLES = [
+  "CREATE TABLE account (id int PRIMARY KEY, balance bigint)",
+  "CREATE TABLE sale (id varchar(100) PRIMARY KEY)",
+  "CREATE TABLE visit (id int PRIMARY KEY) ENGINE = MyISAM",
+];
+/** The participants on MySQL, each with its setting for parts. */
+const ON_MYSQL = { market: { parts: "allowed" }, bazaar: {} };
+
 const folder = mkdtempSync(join(tmpdir(), "nemcon-python-"));
 const log = silentLog();
 const sourcesOf = (node: string, flags: Record<string, string>) => ({
@@ -33,7 +41,10 @@ const sourcesOf = (node: string, flags: Record<string, string>) => ({
   flags: { node, directory: join(folder, node), listen: "127.0.0.1:0", ...flags },
 });
 
-const server = await startServer("postgres");
+const [server, mysql, mariadb] = await Promise.all([
+  startServer("postgres"),
+  ...(["mysql", "mariadb"] as const).map(async (kind) => (isMissing(kind) ? null : await startServer(kind))),
+]);
 const partHosts: PartHosts = new Map();
 const coordinator = await serveCoordinator(loadConfig("coordinator", sourcesOf("c", { "times.voteMs": "20000" })), {
   log,
@@ -60,10 +71,18 @@ try {
     const config = loadConfig("participant", { file: null, environment: {}, flags });
     running.push(await serveParticipant(config, { log, partHosts }));
   }
+  for (const [node, flags] of Object.entries(ON_MYSQL)) {
+    if (!mysql) break;
+    await mysql.create(node, ...MYSQL_TABLES);
+    const sources = sourcesOf(node, { database: mysql.urlOf(node), coordinators: coordinator.address, ...flags });
+    running.push(await serveParticipant(loadConfig("participant", sources), { log }));
+  }
   const env = {
     ...process.env,
     SQLITE_FOLDER: folder,
     DATABASE_URL: server.urlOf("stock"),
+    MYSQL_URL: mysql?.urlOf("market"),
+    MARIADB_URL: mariadb?.urlOf("mysql"),
     NEMCON_URL: `http://${coordinator.address}`,
     NEMCON_PARTICIPANT: "orders",
   };
@@ -73,6 +92,6 @@ try {
   process.exitCode = child.exitCode ?? 1;
 } finally {
   await Promise.all(running.map((each) => each.close()));
-  await server.close();
+  await Promise.all([server.close(), mysql?.close(), mariadb?.close()]);
   rmSync(folder, { recursive: true, force: true });
 }

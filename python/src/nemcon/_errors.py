@@ -14,6 +14,13 @@ PASSING = (
     *("TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED", "PRESUMED", "OVERLOADED", "LOCK_HELD"),
     *("RESOURCE_FAILED", "DISK_FULL", "STORE_FULL"),
 )
+MYSQL_DRIVERS = ("MySQLdb", "pymysql", "asyncmy")
+MYSQL_CANCELLATION = 1317
+MYSQL_DEADLOCKS = (1213, 1614)
+MYSQL_LOCK_WAIT_TIMEOUT = 1205
+MYSQL_LOCK_NOT_FREE = 3572
+# MySQL lacks disk space, memory or connections.
+MYSQL_SHORTAGES = (1021, 1037, 1040, 1041, 1114, 1203)
 
 
 class NemconError(Exception):
@@ -71,7 +78,15 @@ def failure_response(failure: NemconError) -> tuple[HTTPStatus, list[tuple[str, 
 
 
 def sql_state(error: BaseException) -> str:
+    """PostgreSQL's state. Only some of MySQL's drivers report one, and it has other meanings there."""
+    if mysql_error_number(error) is not None:
+        return ""
     return getattr(error, "sqlstate", None) or getattr(error, "pgcode", None) or ""
+
+
+def mysql_error_number(error: BaseException) -> int | None:
+    is_of_driver = type(error).__module__.partition(".")[0] in MYSQL_DRIVERS
+    return error.args[0] if is_of_driver and error.args and isinstance(error.args[0], int) else None
 
 
 def is_cancellation(error: BaseException | None) -> bool:
@@ -83,15 +98,24 @@ def is_cancellation(error: BaseException | None) -> bool:
     while error is not None and id(error) not in seen:
         if sql_state(error) == "57014":
             return "user request" in str(error)
+        if mysql_error_number(error) == MYSQL_CANCELLATION:
+            return True
         seen.add(id(error))
         error = error.__cause__
     return False
 
 
+def is_of_lock(error: BaseException) -> bool:
+    """Whether a statement has failed in its wait for a lock."""
+    numbers = (MYSQL_LOCK_WAIT_TIMEOUT, MYSQL_LOCK_NOT_FREE, *MYSQL_DEADLOCKS)
+    return sql_state(error) in ("55P03", "40P01") or mysql_error_number(error) in numbers or is_cancellation(error)
+
+
 def is_passing(error: Exception) -> bool:
     """Whether the same work may commit later."""
     # The states of class 53 mean that the database lacks disk space, memory or connections.
-    if sql_state(error.__cause__ or error).startswith("53"):
+    cause = error.__cause__ or error
+    if sql_state(cause).startswith("53") or mysql_error_number(cause) in MYSQL_SHORTAGES:
         return True
     if not isinstance(error, NemconError):
         return False
@@ -119,7 +143,9 @@ def database_failure(what: str, error: BaseException, usual_reason: str = "OPERA
     if isinstance(error, NemconError):
         return error
     state = sql_state(error)
-    reason = "CONFLICT" if state in ("40001", "40P01") else usual_reason
-    failure = NemconError(reason, f"{what} failed with {f'SQLSTATE {state}' if state else type(error).__name__}.")
+    number = mysql_error_number(error)
+    reason = "CONFLICT" if state in ("40001", "40P01") or number in MYSQL_DEADLOCKS else usual_reason
+    code = f"SQLSTATE {state}" if state else f"MySQL's error {number}" if number else type(error).__name__
+    failure = NemconError(reason, f"{what} failed with {code}.")
     failure.__cause__ = error
     return failure

@@ -15,7 +15,7 @@ from django.core.exceptions import ImproperlyConfigured, RequestDataTooBig
 from django.core.handlers.asgi import ASGIHandler, ASGIRequest
 from django.core.handlers.wsgi import WSGIHandler
 from django.core.signals import request_finished
-from django.db import close_old_connections, connections
+from django.db import Error, close_old_connections, connections
 from django.db.backends.signals import connection_created
 from django.db.models import QuerySet
 from django.db.utils import load_backend
@@ -34,7 +34,7 @@ from ._core.source import Borrowed, Options, PoolSettings, Redirect, Source
 from ._core.threads import follow_threads
 from ._effects.hooks import Follower, Hook, follower_finders
 from ._effects.pending_work import follow_response
-from ._errors import NemconError, database_failure, failure_response
+from ._errors import MYSQL_DRIVERS, NemconError, database_failure, failure_response
 from ._requests import middleware as _middleware
 from ._requests.keyed_middleware import incomplete, user_of
 from ._requests.keyed_request import (
@@ -52,7 +52,7 @@ from ._routes.sqlite_driver import why_too_old
 from ._scope.dbapi import StandIn
 from ._scope.loan import Loan
 from ._scope.scope import Scope, current_scope
-from ._scope.sqlite_dbapi import stand_in_for
+from ._scope.stand_ins import stand_in_for
 from ._scope.unjoined import check_unjoined
 
 __all__ = ["Middleware", "join", "metrics", "service"]
@@ -61,6 +61,8 @@ T = TypeVar("T")
 
 # The default of min_size in psycopg's pool.
 POOL_SIZE = 4
+# MySQL's error for a SET TRANSACTION that comes too late.
+TRANSACTION_IN_PROGRESS = 1568
 
 # Whether the middleware sends request_finished for the current request, in Django's place.
 _sends_finished = ContextVar("nemcon_sends_finished", default=False)
@@ -320,25 +322,39 @@ def _read_stream(scope: Scope, response: Any) -> bytes:
     return b"".join(chunks)
 
 
-def _why_cannot_join(vendor: str) -> str | None:
-    if vendor == "postgresql":
+def _why_cannot_join(backend: Any) -> str | None:
+    vendor = backend.vendor
+    if vendor == "mysql" and (driver := private.driver_of(backend)) not in MYSQL_DRIVERS:
+        return f"On MySQL nemcon.django needs mysqlclient or PyMySQL, and the driver is {driver}."
+    if vendor in ("postgresql", "mysql"):
         return None
     if vendor == "sqlite":
         return why_too_old()
-    return f"nemcon.django needs PostgreSQL or SQLite, and the database is {vendor}. {JOIN_EXPLICITLY}"
+    return f"nemcon.django needs PostgreSQL, MySQL or SQLite, and the database is {vendor}. {JOIN_EXPLICITLY}"
 
 
 @functools.cache
-def _vendor_of(engine: str) -> str:
-    """Asks the backend's class, since a connection made at the start would be inherited by every task."""
-    return str(load_backend(engine).DatabaseWrapper.vendor)
+def _backend_of(engine: str) -> Any:
+    """The backend's class, since a connection made at the start would be inherited by every task."""
+    return load_backend(engine).DatabaseWrapper
 
 
 def _warn_of_database(alias: str) -> None:
     # Django reports a wrong alias or backend at its first use.
     with suppress(KeyError, ImportError, ImproperlyConfigured):
-        if (why := _why_cannot_join(_vendor_of(connections.settings[alias]["ENGINE"]))) is not None:
+        if (why := _why_cannot_join(_backend_of(connections.settings[alias]["ENGINE"]))) is not None:
             warn_cannot_join(why)
+
+
+def _refuse_open_transaction(connection: Any) -> None:
+    """On MySQL the join turns autocommit on, which would commit that transaction."""
+    try:
+        with connection.cursor() as cursor:
+            cursor.execute("SET TRANSACTION READ WRITE")
+    except Error as error:
+        if error.args[:1] != (TRANSACTION_IN_PROGRESS,):
+            raise
+        raise NemconError("TICKET_REFUSED", "A ticket can't join within a transaction. End that first.") from None
 
 
 class _AliasSource(Source):
@@ -347,8 +363,8 @@ class _AliasSource(Source):
         super().__init__(Options(**options))
 
     @property
-    def is_sqlite(self) -> bool:
-        return _vendor_of(connections.settings[self.alias]["ENGINE"]) == "sqlite"
+    def vendor(self) -> str:
+        return str(_backend_of(connections.settings[self.alias]["ENGINE"]).vendor)
 
     def _pool_option(self) -> Any:
         return settings.DATABASES.get(self.alias, {}).get("OPTIONS", {}).get("pool")
@@ -367,14 +383,18 @@ class _AliasSource(Source):
 
     def borrow(self) -> Borrowed:
         own = connections[self.alias]
-        if (why := _why_cannot_join(own.vendor)) is not None:
+        if (why := _why_cannot_join(own)) is not None:
             raise NemconError("TICKET_REFUSED", why)
         if private.is_in_atomic_block(own):
             raise NemconError("TICKET_REFUSED", "A ticket can't join within atomic(). Put nemcon's middleware first.")
         is_from_pool = bool(self._pool_option()) and own.connection is None
         try:
             was_autocommit = own.get_autocommit()
-            own.set_autocommit(False)
+            if own.vendor == "mysql" and not was_autocommit:
+                _refuse_open_transaction(own)
+            own.set_autocommit(own.vendor == "mysql")
+        except NemconError:
+            raise
         except Exception as error:
             if type(error.__cause__).__name__ != "PoolTimeout":
                 # Outside a request nothing else replaces a lost connection.
@@ -389,6 +409,8 @@ class _AliasSource(Source):
             with suppress(Exception):
                 connections[self.alias].close()
             connections[self.alias] = own
+            if own.connection is None:
+                return False
             try:
                 own.rollback()
                 own.set_autocommit(was_autocommit)
@@ -401,10 +423,13 @@ class _AliasSource(Source):
                 return False
             return True
 
-        takes_several = not self.is_sqlite and getattr(own.connection, "prepare_threshold", None) != 0
-        return Borrowed(
-            own.connection, was_autocommit, release, takes_several, {"wrappers": private.execute_wrappers(own)}
-        )
+        def discard() -> None:
+            with suppress(Exception):
+                own.close()
+
+        takes_several = own.vendor == "postgresql" and getattr(own.connection, "prepare_threshold", None) != 0
+        info = {"wrappers": private.execute_wrappers(own), "server": private.server_facts(own)}
+        return Borrowed(own.connection, was_autocommit, release, takes_several, info, discard=discard)
 
     def scalar(self, query: str) -> Any:
         own = connections[self.alias]
@@ -428,7 +453,7 @@ class _AliasSource(Source):
         return connection, connection.close
 
     def carried_settings(self, of_functions: list[str]) -> list[str]:
-        return [] if self.is_sqlite else [*plain_settings, *of_functions]
+        return [*plain_settings, *of_functions] if self.vendor == "postgresql" else []
 
     def carried_state(self, at_join: dict[str, str]) -> AbstractContextManager[None]:
         return carried_state(self.alias, at_join)
@@ -449,7 +474,8 @@ def _joined_class(backend: Any) -> Any:
         nemcon_scope: Scope
 
         def connect(self) -> None:
-            self.attach(stand_in_for(Loan(self.nemcon_scope)))
+            loan = Loan(self.nemcon_scope)
+            self.attach(stand_in_for(loan), loan.autocommit)
             # Applications set the request's tenant here, which was not yet known at the join. On SQLite they set
             # pragmas, which the real connection has already, and which may fail within a transaction.
             if not self.nemcon_scope.source.is_sqlite:
@@ -494,7 +520,7 @@ def _enlisted() -> _AliasSource:
         if joined is None:
             joined = scope.per_thread.connection = _joined_class(own.__class__)(own.settings_dict, alias)
             joined.nemcon_scope = scope
-            vars(joined).update(private.added_state(own))
+            vars(joined).update(private.added_state(own), **scope.part.route.database.info["server"])
             private.execute_wrappers(joined).extend(scope.part.route.database.info["wrappers"])
         return joined
 

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from sqlalchemy import Engine, NullPool, QueuePool, SingletonThreadPool, StaticPool, event, exc
+from sqlalchemy import Connection, Engine, NullPool, QueuePool, SingletonThreadPool, StaticPool, event, exc
 
 from ._adapters import sqlalchemy_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
@@ -44,7 +44,7 @@ from ._routes.sqlite_driver import begins_late, has_autocommit, take_control, wh
 from ._scope.dbapi import Cursor, StandIn
 from ._scope.loan import Loan
 from ._scope.scope import Scope, current_scope
-from ._scope.sqlite_dbapi import stand_in_for
+from ._scope.stand_ins import stand_in_for
 from ._scope.unjoined import check_unjoined
 from ._transactions.arguments import NOT_GIVEN, given_key
 from ._transactions.consumer import ConsumeOptions, Consumer, Stop
@@ -57,7 +57,11 @@ __all__ = ["Service", "enlist"]
 
 T = TypeVar("T")
 
-DRIVERS = {"postgresql": ("psycopg", "psycopg2", "asyncpg"), "sqlite": ("pysqlite",)}
+DRIVERS = {
+    "postgresql": ("psycopg", "psycopg2", "asyncpg"),
+    "mysql": ("mysqldb", "pymysql", "aiomysql", "asyncmy"),
+    "sqlite": ("pysqlite",),
+}
 
 # The event loop refers to its tasks only weakly.
 _tasks: set[asyncio.Future[None]] = set()
@@ -118,8 +122,8 @@ def enlist(
 def _why_cannot_join(engine: Engine) -> str | None:
     name, driver = engine.dialect.name, engine.dialect.driver
     needs = (
-        "enlist needs PostgreSQL with psycopg, psycopg2 or asyncpg, or SQLite with pysqlite, "
-        f"and the engine is {name}+{driver}."
+        "enlist needs PostgreSQL with psycopg, psycopg2 or asyncpg, MySQL with mysqldb, pymysql, aiomysql or asyncmy, "
+        f"or SQLite with pysqlite, and the engine is {name}+{driver}."
     )
     if name not in DRIVERS:
         return f"{needs} {JOIN_EXPLICITLY}"
@@ -300,8 +304,8 @@ class _EngineSource(Source):
             dialect.is_disconnect = lambda error, connection, cursor: is_disconnect(error, _real(connection), cursor)
 
     @property
-    def is_sqlite(self) -> bool:
-        return self._engine.dialect.name == "sqlite"
+    def vendor(self) -> str:
+        return self._engine.dialect.name
 
     def _wrap_pool(self) -> None:
         pool: Any = self._engine.pool
@@ -361,6 +365,8 @@ class _EngineSource(Source):
             )
             raise NemconError("OVERLOADED", detail) from None
         real: Any = connection.connection.dbapi_connection
+        if self.vendor == "mysql":
+            return _borrowed_on_mysql(connection, real)
         was_autocommit = has_autocommit(real) if self.is_sqlite else bool(real.autocommit)
         is_late = self.is_sqlite and begins_late(real)
         restore_mode = take_control(real) if self.is_sqlite else None
@@ -378,10 +384,7 @@ class _EngineSource(Source):
             except Exception:
                 is_alive = False
             if not is_alive:
-                # SQLAlchemy renews its whole pool only when one of its own statements finds a connection lost.
-                with suppress(Exception):
-                    connection.exec_driver_sql("SELECT 1")
-                connection.invalidate()
+                _invalidate_lost(connection)
             connection.close()
             return is_alive
 
@@ -437,6 +440,34 @@ class _EngineSource(Source):
             _spawn(run())
         else:
             super().run_later(wait, job)
+
+
+def _borrowed_on_mysql(connection: Connection, real: Any) -> Borrowed:
+    was_autocommit = bool(real.get_autocommit())
+    info = dict(connection.info)
+
+    def release() -> bool:
+        try:
+            if not connection.invalidated:
+                real.rollback()
+                real.autocommit(was_autocommit)
+        except Exception:
+            _invalidate_lost(connection)
+        is_alive = not connection.invalidated
+        connection.close()
+        return is_alive
+
+    # A connection that has died in the pool fails again at the first statement, after which the join tries another.
+    with suppress(Exception):
+        real.autocommit(True)
+    return Borrowed(real, was_autocommit, release, False, info, discard=connection.invalidate)
+
+
+def _invalidate_lost(connection: Connection) -> None:
+    """SQLAlchemy renews its whole pool only when one of its own statements finds a connection lost."""
+    with suppress(Exception):
+        connection.exec_driver_sql("SELECT 1")
+    connection.invalidate()
 
 
 def _real(pooled: Any) -> Any:

@@ -7,14 +7,19 @@ import sqlite3
 import sys
 import threading
 from contextlib import closing
+from urllib.parse import parse_qsl, urlsplit
 
 import psycopg
+import pymysql
 from werkzeug.serving import make_server
 
 import nemcon
 
 DATABASE_URL = sys.argv[1]
-# None on PostgreSQL.
+ADDRESS = urlsplit(DATABASE_URL)
+# An address of MySQL has `driver`, by SQLAlchemy's name for it, and `level` in its query.
+MYSQL = dict(parse_qsl(ADDRESS.query)) if ADDRESS.scheme == "mysql" else None
+# None on a server.
 FILE = DATABASE_URL.removeprefix("sqlite:///") if DATABASE_URL.startswith("sqlite:") else None
 BUSY_TIMEOUT_S = 200
 OPTIONS = {re.sub("([A-Z])", r"_\1", name).lower(): value for name, value in json.loads(sys.argv[2]).items()}
@@ -23,14 +28,21 @@ OPTIONS = {re.sub("([A-Z])", r"_\1", name).lower(): value for name, value in jso
 def run_plainly(sql):
     if FILE:
         connection = sqlite3.connect(FILE, timeout=BUSY_TIMEOUT_S, isolation_level=None)
+    elif MYSQL:
+        place = {"host": ADDRESS.hostname, "port": ADDRESS.port, "database": ADDRESS.path[1:]}
+        connection = pymysql.connect(**place, user=ADDRESS.username, autocommit=True)
     else:
         connection = psycopg.connect(DATABASE_URL, autocommit=True)
     with closing(connection):
-        connection.execute(sql)
+        connection.cursor().execute(sql)
 
 
 def name_of(error):
     """SQLite has no states, and its guards are known by their message."""
+    if MYSQL:
+        number = (error.__cause__ or error).args[0]
+        # mysqlclient gives no state, and the test knows a deadlock by that.
+        return "40001" if number == 1213 else str(number)
     return str(error) if FILE else getattr(error.__cause__, "sqlstate", None) or type(error).__name__
 
 

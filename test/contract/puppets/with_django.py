@@ -2,12 +2,12 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from urllib.parse import urlsplit
 
+import pymysql
 from django import db, http, urls
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
-from puppet import BUSY_TIMEOUT_S, DATABASE_URL, FILE, OPTIONS, obey, run_pseudo_statement, serve
+from puppet import ADDRESS, BUSY_TIMEOUT_S, FILE, MYSQL, OPTIONS, obey, run_pseudo_statement, serve
 
 
 class Connection:
@@ -43,15 +43,18 @@ class Connection:
             self.thread.submit(db.connections.close_all)
 
 
-address = urlsplit(DATABASE_URL)
 database = {
     "ENGINE": "django.db.backends.postgresql",
-    "NAME": address.path[1:],
-    "USER": address.username,
-    "HOST": address.hostname,
-    "PORT": address.port,
+    "NAME": ADDRESS.path[1:],
+    "USER": ADDRESS.username,
+    "HOST": ADDRESS.hostname,
+    "PORT": ADDRESS.port,
     "OPTIONS": {"pool": {"max_size": 12}},
 }
+if MYSQL:
+    database |= {"ENGINE": "django.db.backends.mysql", "OPTIONS": {"isolation_level": MYSQL["level"]}}
+    if MYSQL["driver"] == "pymysql":
+        pymysql.install_as_MySQLdb()
 if FILE:
     options = {"transaction_mode": "IMMEDIATE", "timeout": BUSY_TIMEOUT_S}
     database = {"ENGINE": "django.db.backends.sqlite3", "NAME": FILE, "OPTIONS": options}

@@ -2,13 +2,16 @@
 
 import flask
 import sqlalchemy
-from puppet import BUSY_TIMEOUT_S, DATABASE_URL, FILE, OPTIONS, obey, run_pseudo_statement, serve
+from puppet import BUSY_TIMEOUT_S, DATABASE_URL, FILE, MYSQL, OPTIONS, obey, run_pseudo_statement, serve
 
 from nemcon.sqlalchemy import enlist
 
 if FILE:
     engine = sqlalchemy.create_engine(DATABASE_URL, pool_size=12, connect_args={"timeout": BUSY_TIMEOUT_S})
     sqlalchemy.event.listen(engine, "connect", lambda connection, _: connection.execute("PRAGMA foreign_keys = ON"))
+elif MYSQL:
+    url = sqlalchemy.make_url(DATABASE_URL).set(drivername=f"mysql+{MYSQL['driver']}", query={})
+    engine = sqlalchemy.create_engine(url, pool_size=12, isolation_level=MYSQL["level"].upper())
 else:
     engine = sqlalchemy.create_engine(
         DATABASE_URL.replace("postgres:", "postgresql+psycopg:", 1),
@@ -30,6 +33,8 @@ class Connection:
             self.db.execution_options(isolation_level=level, postgresql_readonly=sql.endswith("READ ONLY")).begin()
             if FILE:
                 self.execute("BEGIN IMMEDIATE")
+            if MYSQL and sql.endswith("READ ONLY"):
+                self.execute("SET TRANSACTION READ ONLY")
         elif sql == "COMMIT":
             self.db.commit()
         elif sql == "ROLLBACK":

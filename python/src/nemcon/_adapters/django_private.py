@@ -102,6 +102,16 @@ def added_state(connection: Any) -> dict[str, Any]:
     return {name: value for name, value in vars(closed).items() if name in added}
 
 
+def driver_of(backend: Any) -> str:
+    """The name of its driver's package."""
+    return str(backend.Database.__name__).partition(".")[0]
+
+
+def server_facts(connection: Any) -> dict[str, Any]:
+    """MySQL's backend would ask for these again on each new connection."""
+    return {name: value for name, value in vars(connection).items() if name == "mysql_server_data"}
+
+
 def is_in_atomic_block(connection: Any) -> bool:
     return bool(connection.in_atomic_block)
 
@@ -115,9 +125,9 @@ class OverStandIn:
     def after_close(self) -> None:
         raise NotImplementedError
 
-    def attach(self, stand_in: Any) -> None:
+    def attach(self, stand_in: Any, autocommit: bool) -> None:
         self.connection = stand_in
-        self.autocommit = stand_in.autocommit
+        self.autocommit = autocommit
         self.in_atomic_block = self.needs_rollback = self.closed_in_transaction = False
 
     def _close(self) -> None:

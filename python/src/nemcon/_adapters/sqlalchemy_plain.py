@@ -84,6 +84,8 @@ def _commits_at_once(connection: Connection) -> bool:
     real: Any = connection.connection.dbapi_connection
     if connection.dialect.driver == "pysqlite":
         return has_autocommit(real) and not real.in_transaction
+    if connection.dialect.name == "mysql" and hasattr(real, "get_autocommit"):
+        return bool(real.get_autocommit())
     return bool(getattr(real, "autocommit", False))
 
 

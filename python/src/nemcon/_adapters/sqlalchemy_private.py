@@ -12,7 +12,11 @@ from .._core.patch import method_of, require_members
 T = TypeVar("T")
 
 TESTED = "2.0.x and 2.1.x"
-MODES = {"postgresql": ("isolation_level", "readonly", "deferrable"), "sqlite": ("isolation_level",)}
+MODES = {
+    "postgresql": ("isolation_level", "readonly", "deferrable"),
+    "mysql": ("isolation_level",),
+    "sqlite": ("isolation_level",),
+}
 
 
 def check(engine: Engine) -> None:

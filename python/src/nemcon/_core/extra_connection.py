@@ -39,11 +39,22 @@ class ExtraConnection:
         with self._in_turn():
             if self._connection is None:
                 with suppress(Exception):
-                    self._connection = self._ending.enter_context(self._source.connect_extra())
+                    self._connection = self._connect()
             if self._connection is not None:
                 return self._ask(query)
         # A server that has no room for another connection can still be asked through the pool.
         return self._source.scalar(query)
+
+    def _connect(self) -> Any:
+        with ExitStack() as opening:
+            connection = opening.enter_context(self._source.connect_extra())
+            if self._source.vendor == "mysql":
+                # A weaker level sees an undecided part's writes, and a stronger one may wait for its locks.
+                with closing(connection.cursor()) as cursor:
+                    cursor.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
+                connection.rollback()
+            self._ending = opening.pop_all()
+        return connection
 
     def _ask(self, query: str) -> Any:
         try:

@@ -78,7 +78,7 @@ class Statement:
 
 @dataclass(frozen=True)
 class Borrowed:
-    """A real DBAPI connection of the service, with autocommit turned off."""
+    """A real DBAPI connection of the service. Its autocommit is off, except on MySQL, where XA needs it on."""
 
     connection: Any
     was_autocommit: bool
@@ -89,6 +89,8 @@ class Borrowed:
     info: dict[Any, Any]
     # Whether the driver begins a transaction only for INSERT, UPDATE, DELETE and REPLACE, as sqlite3 does by default.
     begins_late: bool = False
+    # Closes the connection, so that `release` keeps it out of the pool. It raises nothing.
+    discard: Callable[[], None] = lambda: None
 
     @property
     def notices_prepare(self) -> bool:
@@ -151,7 +153,12 @@ class Source(ABC):
 
     @property
     @abstractmethod
-    def is_sqlite(self) -> bool: ...
+    def vendor(self) -> str:
+        """Django and SQLAlchemy both say "postgresql", "mysql" and "sqlite"."""
+
+    @property
+    def is_sqlite(self) -> bool:
+        return self.vendor == "sqlite"
 
     def begin_with(self, begin: Callable[[Borrowed], T], may_retry: bool = True) -> T:
         """Hands a connection of the pool over to `begin`, and takes it back if that raises."""

@@ -113,7 +113,7 @@ class _Walk:
             level.begin_statement(None)
             level.next = level.targets
         elif word == "set" and (level.clause is level.targets or before == "update"):
-            level.overwrites |= _is_overwrite(self._words[at + 1 :])
+            level.overwrites |= is_overwrite(self._words[at + 1 :])
             level.begin_clause(None)
         elif word in AFTER_TABLES or word in OTHER_QUERY:
             level.begin_clause(None)
@@ -122,7 +122,7 @@ class _Walk:
         return True
 
 
-def _is_overwrite(after_set: list[str]) -> bool:
+def is_overwrite(after_set: list[str]) -> bool:
     """
     One relative assignment is enough to make an update relative, since ORMs add a timestamp to `free = free - 1`.
     A version column does not count, since ORMs also raise it in an update that does not check it.

@@ -12,6 +12,7 @@ from .._core.warnings import log, warn
 
 DELAYED_S = 60.0
 DELAYED = "Work has waited over a minute for a decision, and goes on waiting."
+UNKNOWN = 'The database no longer knows the outcome of a part. Its hooks do not run, and other work is told "aborted".'
 
 
 class Decision:
@@ -20,6 +21,7 @@ class Decision:
         self._is_closed = False
         self._prepared: int | Callable[[], str | None] | None = None
         self._outcome: Outcome | None = None
+        self._is_unknown = False
         self._works: list[Callable[[Outcome], object]] = []
         self._hooks: list[Callable[[Outcome], object]] = []
         self._lock = threading.Lock()
@@ -47,7 +49,9 @@ class Decision:
             hooks, self._hooks = self._hooks, []
         if works or hooks:
             with without_context():
-                self._source.run_later(self.wait, lambda outcome: _run(outcome, works, hooks))
+                self._source.run_later(
+                    self.wait, lambda outcome: _run(outcome, works, [] if self._is_unknown else hooks)
+                )
 
     def wait(self) -> Outcome:
         """Outlasts any outage, since the prepared transaction does. It holds no connection of the pool."""
@@ -64,6 +68,10 @@ class Decision:
                     status = prepared() if callable(prepared) else connection.scalar(f"SELECT txid_status({prepared})")
                     if status in ("committed", "aborted"):
                         self._outcome = cast(Outcome, status)
+                    elif status == "unknown":
+                        warn("NEMCON_DECISION_UNKNOWN", UNKNOWN)
+                        self._is_unknown = True
+                        self._outcome = "aborted"
         return self._outcome
 
 

@@ -3,12 +3,10 @@ The guard against lost updates. A ticket delays a commit beyond its response, so
 and write back what it has computed from it. Such a write shows itself by having to wait for the row's lock.
 """
 
-from collections.abc import Callable
-from contextlib import AbstractContextManager
-
 from .._core.source import Statement
+from .._core.sql import Facts
 from .._errors import NemconError, is_cancellation, sql_state
-from .route import Route
+from .route import FailingScope, Route
 from .session import assignments
 
 RELEASE = "RELEASE nemcon_guard"
@@ -16,8 +14,7 @@ RELEASE = "RELEASE nemcon_guard"
 TIMED_OUT = ("55P03", "57014")
 
 
-def send_guarded(route: Route, statement: Statement, failing_scope: Callable[[], AbstractContextManager[None]]) -> None:
-    """An error within `failing_scope` fails the scope. The statement's own errors go to the application."""
+def send_guarded(route: Route, statement: Statement, failing_scope: FailingScope) -> None:
     if _send_without_waiting(route, statement, failing_scope):
         return
     try:
@@ -31,16 +28,18 @@ def send_guarded(route: Route, statement: Statement, failing_scope: Callable[[],
             raise
         route.was_cancelled |= is_cancellation(error)
     with failing_scope():
-        raise NemconError(
-            "CONFLICT",
-            f"The request has read without a lock, and overwrites a row of {min(statement.facts.tables.overwrites)} "
-            "that another transaction was changing.",
-        )
+        raise lost_update(statement.facts)
 
 
-def _send_without_waiting(
-    route: Route, statement: Statement, failing_scope: Callable[[], AbstractContextManager[None]]
-) -> bool:
+def lost_update(facts: Facts) -> NemconError:
+    return NemconError(
+        "CONFLICT",
+        f"The request has read without a lock, and overwrites a row of {min(facts.tables.overwrites)} "
+        "that another transaction was changing.",
+    )
+
+
+def _send_without_waiting(route: Route, statement: Statement, failing_scope: FailingScope) -> bool:
     database = route.database
     with failing_scope():
         restore = assignments(route.session.read(["lock_timeout"]), is_local=True)

@@ -2,11 +2,12 @@
 
 import re
 
-from .._core.source import Borrowed, Source
+from .._core.source import Borrowed, Source, Statement
 from .._errors import NemconError, UnknownTicket, database_failure, sql_state
+from .guard import send_guarded
 from .notifications import END_TRACE, START_TRACE
 from .other_parts import HAS_EARLIER, SCANS, OtherParts, marking_inserts
-from .route import OWN_LOCKS, READ_ONLY, SCHEMA, Route, Schema
+from .route import OWN_LOCKS, READ_ONLY, SCHEMA, FailingScope, Route, Schema
 
 JOIN = f"""SELECT ending, txid_current(), current_setting('transaction_isolation'), ({SCANS}), ({HAS_EARLIER}), {SCHEMA}
   FROM nemcon.join({{}}) ending"""
@@ -66,9 +67,12 @@ class OwnRoute(Route):
             return False
         return True
 
-    def begin_turn(self, is_read_only: bool) -> None:
+    def begin_turn(self, is_read_only: bool, is_one_statement: bool) -> None:
         self.database.run(*self._owed, *self.session.keeping_locks, SAVEPOINT, *([READ_ONLY] if is_read_only else []))
         self._owed.clear()
+
+    def send_guarded(self, statement: Statement, failing_scope: FailingScope) -> None:
+        send_guarded(self, statement, failing_scope)
 
     def end_turn(self, *first: str) -> None:
         if first:

@@ -40,5 +40,14 @@ def stale_table_in_file(other: Any, identity: str, written: set[str], read: set[
         return min(written & read) if cursor.fetchone()[0] == identity else None
 
 
+def stale_table_on_mysql(other: Any, identity: str, written: set[str], read: set[str]) -> str | None:
+    """As `stale_table`. A replica is known only by its database's name, and views are not looked into."""
+    if written.isdisjoint(read):
+        return None
+    with without_context(), closing(other.cursor()) as cursor:
+        cursor.execute("SELECT DATABASE()")
+        return min(written & read) if cursor.fetchall()[0][0] in (identity, identity.encode()) else None
+
+
 def _listed(names: set[str]) -> str:
     return ", ".join(map(literal, sorted(names)))

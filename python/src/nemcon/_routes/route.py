@@ -2,10 +2,12 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import NamedTuple
 
-from .._core.source import Borrowed, Source
+from .._core.source import Borrowed, Source, Statement
 from .._core.sql import Facts, literal
+from .._errors import NemconError
 from .notifications import CAN_RECORD, HAS_NOTIFIERS, Notifications
 from .other_parts import OtherParts
 from .replica import IDENTITY
@@ -35,12 +37,28 @@ class Schema(NamedTuple):
     has_notifiers: bool
 
 
+NO_SCHEMA = Schema("", False, None, None, False, False)
+
+# An error within this block fails the scope.
+FailingScope = Callable[[], AbstractContextManager[None]]
+
+
+class Sender(NamedTuple):
+    """Where a statement comes from. Only the identities of its local transaction and its connection count."""
+
+    transaction: object
+    connection: object
+    may_hold_outside_lock: bool
+
+
 class Route(ABC):
     is_shared = False
     # Whether the participant keeps the part's work, so that only an abort undoes it.
     is_in_branch = False
     # Whether nobody else writes while the part runs, so that none of its reads can be stale.
     is_only_writer = False
+    # Whether locks and writes find rows that are newer than the snapshot, where PostgreSQL reports a conflict.
+    locks_newest_rows = False
     # It is None if the part sees the other parts' writes, or need not.
     others: OtherParts | None = None
 
@@ -70,12 +88,24 @@ class Route(ABC):
     def check_after_error(self) -> None:  # noqa: B027 (only SQLite ends a transaction by itself)
         """Raises if a statement's error has ended the part's transaction."""
 
+    def failure_after(self, error: BaseException) -> NemconError | None:
+        """Why the part can't go on after a statement's error, even if the application catches that."""
+        return None
+
     @abstractmethod
-    def begin_turn(self, is_read_only: bool) -> None: ...
+    def begin_turn(self, is_read_only: bool, is_one_statement: bool) -> None: ...
 
     def admit(self, facts: Facts) -> bool:
         """Precedes each statement of the turn's holder. Returns False if the statement is known to change nothing."""
         return True
+
+    def adapted(self, statement: Statement, sender: Sender) -> Statement:
+        """Precedes each statement of the part, and returns what is sent for it."""
+        return statement
+
+    def send_guarded(self, statement: Statement, failing_scope: FailingScope) -> None:
+        """Sends a write that may store what an unlocked read has given. Its own errors go to the application."""
+        statement.send(self.database.connection)
 
     @abstractmethod
     def end_turn(self, *first: str) -> None:
@@ -83,6 +113,10 @@ class Route(ABC):
 
     @abstractmethod
     def roll_back(self) -> None: ...
+
+    def can_read_beside(self, facts: Facts) -> bool:
+        """Whether a query may be tried within the holder's savepoint."""
+        return True
 
     @abstractmethod
     def begin_read(self) -> None:
@@ -94,6 +128,10 @@ class Route(ABC):
     @abstractmethod
     def prepare(self) -> None: ...
 
+    def abandon(self) -> None:
+        """Precedes the connection's release, if the part is not prepared. It raises nothing."""
+        self.session.abandon()
+
     def begin_late(self, late: Borrowed, facts: Facts, is_explicit: bool, modes: str, settings: dict[str, str]) -> None:
         """Begins a local transaction after the part has closed. `facts` are those of its first statement."""
         late.run(
@@ -102,7 +140,7 @@ class Route(ABC):
         )
 
     def decision_source(self) -> int | Callable[[], str | None]:
-        """The database's number of the prepared part, or else a function that asks for its transaction's state."""
+        """The database's number of the prepared part, or else a function that asks for its state."""
         return self.number
 
     def note_reads(self, tables: set[str]) -> None:  # noqa: B027 (only a shared session has its guard elsewhere)

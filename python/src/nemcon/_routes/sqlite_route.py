@@ -17,9 +17,8 @@ from .._effects.outbox import TIMEOUT_S, Outbox
 from .._errors import NemconError, database_failure
 from .joining import refusal_of_join
 from .replica import FILE_IDENTITY
-from .route import Route, Schema
+from .route import NO_SCHEMA, Route
 
-NO_SCHEMA = Schema("", False, None, None, False, False)
 SAVEPOINT = "SAVEPOINT nemcon_local"
 RELEASE = "RELEASE nemcon_local"
 ON = {"on", "true", "yes", "1"}
@@ -96,7 +95,7 @@ class SqliteRoute(Route):
         if not self.database.connection.in_transaction:
             raise NemconError("INVALID_REQUEST", ROLLED_BACK)
 
-    def begin_turn(self, is_read_only: bool) -> None:
+    def begin_turn(self, is_read_only: bool, is_one_statement: bool) -> None:
         self._run(SAVEPOINT)
         self._changes_at_savepoint = self.database.connection.total_changes
 

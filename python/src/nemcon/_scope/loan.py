@@ -14,10 +14,9 @@ from .._core.context import without_context
 from .._core.source import Borrowed, Statement
 from .._core.sql import Facts
 from .._effects.claims import Claimant, Ending
-from .._errors import NemconError, database_failure, is_cancellation, sql_state
-from .._routes.guard import send_guarded
+from .._errors import NemconError, database_failure, is_cancellation, is_of_lock, sql_state
 from .._routes.notifications import RECORDING_PATH, traced_notifications
-from .._routes.route import READ_ONLY
+from .._routes.route import READ_ONLY, Sender
 from .._routes.session import assignments
 from .part import LocalTransaction
 from .scope import Scope, current_scope
@@ -56,6 +55,14 @@ class Loan:
     def has_begun(self) -> bool:
         """Whether it is in a transaction by SQLite's rule, where a read begins none."""
         return self._local.is_explicit or self._local.may_have_written
+
+    @property
+    def has_sent(self) -> bool:
+        """Whether its local transaction has had a statement."""
+        return self._local.has_sent
+
+    def _is_one_statement(self) -> bool:
+        return self.autocommit and not self._local.is_explicit
 
     def _is_read_only(self) -> bool:
         return self.read_only if self._local.read_only is None else self._local.read_only
@@ -111,7 +118,7 @@ class Loan:
         elif facts.control is not None:
             self._set_modes(facts)
             self.note_use()
-        elif self.autocommit and not self._local.is_explicit:
+        elif self._is_one_statement():
             try:
                 self._send(statement)
             except Exception:
@@ -128,7 +135,7 @@ class Loan:
 
     def _set_modes(self, facts: Facts) -> None:
         self._local.is_explicit |= facts.control == "begin"
-        if self.autocommit and not self._local.is_explicit:
+        if self._is_one_statement():
             return
         self._local.isolation = facts.isolation or self._local.isolation
         if facts.read_only and (self._has_turn() or self._late):
@@ -139,6 +146,7 @@ class Loan:
     def _send(self, statement: Statement) -> None:
         facts = statement.facts
         scope = self.scope
+        self._local.has_sent = True
         may_pass = facts.is_query and not facts.pins and not self._local.has_failed
         for waited_s in scope.source.attempts():
             with scope.exclusive():
@@ -170,7 +178,7 @@ class Loan:
         facts = statement.facts
         if not self._has_turn():
             with self._failing_scope_on_error():
-                self._route.begin_turn(self._is_read_only())
+                self._route.begin_turn(self._is_read_only(), self._is_one_statement())
                 if self._local.has_failed:
                     # The failed transaction has yielded its turn. The server has to refuse its statements again.
                     with suppress(Exception):
@@ -232,6 +240,8 @@ class Loan:
         Returns False if it writes, notifies, locks rows or changes a setting.
         """
         with self._failing_scope_on_error():
+            if not self._route.can_read_beside(statement.facts):
+                return False
             self._route.begin_read()
             before = self._session.read(list(self._session.function_settings))
         try:
@@ -264,6 +274,8 @@ class Loan:
             if facts.writes or not (facts.session_settings or facts.local_settings):
                 self._session.check_settings(self.share, overridden=self._local.new_settings | self._local.restores)
             self._session.note_locks(self.share, facts)
+            sender = Sender(self._local, self.share, self._part.may_hold_outside_lock)
+            statement = self._route.adapted(statement, sender)
         if self._route.others is not None:
             self._route.others.note_tried_locks(facts)
         sent_at = time.monotonic()
@@ -275,7 +287,7 @@ class Loan:
                 self._route.note_reads(self._part.read_unlocked)
                 statement.send(self._database.connection)
             else:
-                send_guarded(self._route, statement, self._failing_scope_on_error)
+                self._route.send_guarded(statement, self._failing_scope_on_error)
         except BaseException as error:
             if sql_state(error) == "55P03" and not facts.has_nowait and time.monotonic() - sent_at >= LONG_WAIT_S:
                 detail = "A statement has waited for a lock until the pool's lock_timeout."
@@ -291,11 +303,13 @@ class Loan:
         """Fails the scope for errors that the application can't handle as it would without a ticket."""
         state = sql_state(error)
         self._route.was_cancelled |= is_cancellation(error)
-        self.scope.has_met_lock |= state in ("55P03", "40P01") or is_cancellation(error)
+        self.scope.has_met_lock |= is_of_lock(error)
         if not isinstance(error, Exception) or state in ("40001", "40P01"):
             self.scope.fail(database_failure("A statement", error))
         elif state in ("25001", "2D000"):
             self.scope.refuse(f"A statement can't run within the caller's transaction (SQLSTATE {state}).")
+        if failure := self._route.failure_after(error):
+            self.scope.fail(failure)
 
     def end(self, commits: bool) -> None:
         scope = self.scope

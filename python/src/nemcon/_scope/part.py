@@ -25,6 +25,7 @@ class LocalTransaction:
     """A transaction of the application. It is a savepoint while it holds the part's turn."""
 
     is_explicit: bool = False
+    has_sent: bool = False
     isolation: str | None = None
     read_only: bool | None = None
     # Whether its savepoint holds something other than rows, such as a lock or a setting.
@@ -59,7 +60,7 @@ class Part:
         # Work for after the decision is how code releases a lock outside the database.
         self.may_hold_outside_lock = False
         self._options = options
-        self._has_one_snapshot = route.isolation in LEVELS[2:]
+        self._has_one_snapshot = route.isolation in LEVELS[3 if route.locks_newest_rows else 2 :]
         self._locked: set[str] = set()
         self._first_inserter: LocalTransaction | None = None
         self._inserted_into: set[str] = set()
@@ -109,10 +110,13 @@ class Part:
         if self.route.is_only_writer:
             return
         joined = self.route.isolation
+        if self.route.locks_newest_rows:
+            # A stronger level than the wanted one would take other locks. The route sees to old snapshots.
+            if wanted not in (None, joined):
+                raise _other_level(joined, wanted)
+            return
         if wanted and LEVELS.index(wanted) > max(1, LEVELS.index(joined)):
-            raise NemconError(
-                "INVALID_REQUEST", f'The request joined at {joined}. Set the option isolation="{wanted}".'
-            )
+            raise _other_level(joined, wanted)
         if not self._has_one_snapshot:
             return
         # An outside lock protects no read of a snapshot, so the option can't accept that.
@@ -166,3 +170,7 @@ class Part:
             warn("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE)
         if self.route.others is not None:
             self.route.others.check_earlier()
+
+
+def _other_level(joined: str, wanted: str | None) -> NemconError:
+    return NemconError("INVALID_REQUEST", f'The request joined at {joined}. Set the option isolation="{wanted}".')

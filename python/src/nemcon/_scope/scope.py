@@ -19,6 +19,7 @@ from .._effects.decision import Decision
 from .._effects.outbox import Outbox
 from .._errors import ROLLBACK_HEADER, NemconError, checked_ticket, database_failure, is_cancellation, is_shared
 from .._gate.waiting import is_on_event_loop
+from .._routes.mysql_route import MysqlRoute
 from .._routes.other_parts import Unseen
 from .._routes.own_route import OwnRoute
 from .._routes.route import Route
@@ -174,7 +175,7 @@ class Scope(JoinedRequest):
     @property
     def _joins_before_gate(self) -> bool:
         """Calls that wait for a connection of the participant must leave the places to transactions that have one."""
-        return self._own is None and is_shared(self.outbox.ticket) and not self.source.is_sqlite
+        return self._own is None and is_shared(self.outbox.ticket) and self.source.vendor == "postgresql"
 
     async def await_place(self, ticket: str | None) -> None:
         """A coroutine waits here, so that `open` holds no thread meanwhile. `open` then raises a refusal."""
@@ -230,6 +231,8 @@ class Scope(JoinedRequest):
     def _join(self, ticket: str) -> Route:
         if self.source.is_sqlite:
             return self.source.begin_with(lambda own: SqliteRoute(self.source, own, self.outbox, self.progress.left_s))
+        if self.source.vendor == "mysql":
+            return self.source.begin_with(lambda database: MysqlRoute(self.source, database, ticket))
         if is_shared(ticket):
             return open_shared(self.source, self.outbox, self.progress.deadline, self.fail)
         return self.source.begin_with(lambda database: OwnRoute(self.source, database, ticket))
@@ -273,7 +276,7 @@ class Scope(JoinedRequest):
         account = None
         if prepared is None:
             account = self._account_of_failure(route) or self.calls.account_of(self.failure)
-            route.session.abandon()
+            route.abandon()
         self.outbox.seal()
         self.is_prepared = prepared is not None
         self._decision.close(prepared)

@@ -9,15 +9,10 @@ from typing import Any
 
 from .._core.sql import Facts
 from .dbapi import Cursor, StandIn, unsupported
-from .loan import Loan
 
 # These touch neither rows nor the transaction.
 HARMLESS = ("create_function", "create_aggregate", "create_window_function", "create_collation", "getlimit")
 LONE_SAVEPOINT = "Under a ticket a SAVEPOINT can't begin a transaction. Run BEGIN first."
-
-
-def stand_in_for(loan: Loan) -> StandIn:
-    return SqliteStandIn(loan) if loan.scope.source.is_sqlite else StandIn(loan)
 
 
 class SqliteStandIn(StandIn):

@@ -3,11 +3,13 @@
 from typing import Any
 
 from .._core.context import ClientAttempt, place, request_around
+from .._core.mysql_sql import mysql_facts_of
+from .._core.mysql_tokens import Quoting
 from .._core.source import Source
 from .._core.sql import Facts, facts_of, text_of
 from .._core.warnings import warn
 from .._errors import NemconError
-from .._routes.replica import stale_table, stale_table_in_file
+from .._routes.replica import stale_table, stale_table_in_file, stale_table_on_mysql
 from .scope import Scope, current_scope
 
 FOREIGN_CONNECTION = (
@@ -23,12 +25,13 @@ OUTSIDE_ON_SQLITE = (
     "A write in nemcon.outside() would wait for its own request, since SQLite has one writer. "
     "Make it in after_decision, or in another file."
 )
+STALE_TABLE_FINDERS = {"postgresql": stale_table, "mysql": stale_table_on_mysql, "sqlite": stale_table_in_file}
 
 
 def check_unjoined(source: Source | None, query: Any, connection: Any, vendor: str, cursors: Any) -> None:
     """
     `source` is None if the statement's database is not enlisted.
-    On PostgreSQL and SQLite, `cursors` makes cursors on the statement's connection.
+    On a database that can join, `cursors` makes cursors on the statement's connection.
     """
     scope = current_scope()
     if scope is None:
@@ -37,7 +40,12 @@ def check_unjoined(source: Source | None, query: Any, connection: Any, vendor: s
     elif scope.source is source:
         refuse_foreign_connection(scope)
     else:
-        _check_other_database(scope, facts_of(text_of(query, connection)), vendor, cursors)
+        _check_other_database(scope, _facts_of(query, connection, vendor), vendor, cursors)
+
+
+def _facts_of(query: Any, connection: Any, vendor: str) -> Facts:
+    text = text_of(query, connection)
+    return mysql_facts_of(text, Quoting()) if vendor == "mysql" else facts_of(text)
 
 
 def refuse_foreign_connection(scope: Scope) -> None:
@@ -48,16 +56,16 @@ def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
     here = place.get()
     around = request_around.get()
     if isinstance(around, Scope) and around.is_open and around.source is source and source.is_sqlite:
-        facts = facts_of(text_of(query, connection))
+        facts = _facts_of(query, connection, source.vendor)
         if facts.writes or (facts.control == "begin" and not facts.names.isdisjoint(("immediate", "exclusive"))):
             raise around.refuse(OUTSIDE_ON_SQLITE)
     while isinstance(here, ClientAttempt) and here.is_over:
         here = here.around
-    if isinstance(here, ClientAttempt) and facts_of(text_of(query, connection)).writes:
+    if isinstance(here, ClientAttempt) and _facts_of(query, connection, source.vendor).writes:
         if source.options.strict:
             raise NemconError("INVALID_REQUEST", f"strict: {CLIENT_TRANSACT}")
         warn("NEMCON_CLIENT_TRANSACT", CLIENT_TRANSACT)
-    elif here is None and source.options.strict and facts_of(text_of(query, connection)).writes:
+    elif here is None and source.options.strict and _facts_of(query, connection, source.vendor).writes:
         raise NemconError("INVALID_REQUEST", "strict: this write is in no request. Use nemcon.bind or outside.")
 
 
@@ -68,8 +76,8 @@ def _check_other_database(scope: Scope, facts: Facts, vendor: str, cursors: Any)
         _only_after_commit(
             scope, "The ticket does not cover a write through another engine or alias. See nemcon.outside."
         )
-    elif vendor == ("sqlite" if scope.source.is_sqlite else "postgresql"):
-        find_stale = stale_table if is_postgres else stale_table_in_file
+    elif vendor == scope.source.vendor:
+        find_stale = STALE_TABLE_FINDERS[vendor]
         if stale := find_stale(cursors, part.route.identity, part.written, facts.tables.reads):
             _only_after_commit(
                 scope,

@@ -10,6 +10,7 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 import django
+import pymysql
 import requests
 import uvicorn
 from django.conf import settings
@@ -34,10 +35,13 @@ PAGE = """<!doctype html><p id="cart">{}</p><p id="message">{}</p>
 
 database, port, services = sys.argv[1:]
 address = urlsplit(database)
+# Django's own choice is mysqlclient.
+if os.environ.get("MYSQL_DRIVER") == "pymysql":
+    pymysql.install_as_MySQLdb()
 settings.configure(
     DATABASES={
         "default": {
-            "ENGINE": "django.db.backends.postgresql",
+            "ENGINE": f"django.db.backends.{'mysql' if address.scheme == 'mysql' else 'postgresql'}",
             "NAME": address.path[1:],
             "USER": address.username,
             "HOST": address.hostname,
@@ -97,6 +101,8 @@ def run(request, steps):
             raise RejectedError(rest)
         elif word == "RAISE":
             raise RuntimeError("The handler has failed.")
+        elif word == "SEND":
+            nemcon.send("events", rest)
         elif word == "EMPTY":
             request.session.pop("cart", None)
         elif word == "RENEW":

@@ -38,7 +38,7 @@ class SharedRoute(Route):
         self._has_changed_schema = False
         self._read: set[str] = set()
 
-    def begin_turn(self, is_read_only: bool) -> None:
+    def begin_turn(self, is_read_only: bool, is_one_statement: bool) -> None:
         self._relay.is_read_only = is_read_only
 
     def admit(self, facts: Facts) -> bool:
