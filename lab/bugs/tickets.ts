@@ -36,6 +36,22 @@ class KeptAfterCommit extends SimulatedTickets {
   }
 }
 
+/** An abort still waits for the fence, so only a commit can do the harm. */
+class CommitsBehindFence extends SimulatedTickets {
+  private isAborting = false;
+
+  override finish(id: string, decision: Decision): boolean {
+    this.isAborting = decision === "abort";
+    const hasEnded = super.finish(id, decision);
+    this.isAborting = false;
+    return hasEnded;
+  }
+
+  protected override seesFence(id: string): boolean {
+    return this.isAborting && super.seesFence(id);
+  }
+}
+
 const ofTickets = { protocol: "2pc", workload: "tickets" } as const;
 
 export const ticketBugs: readonly Bug[] = [
@@ -59,6 +75,13 @@ export const ticketBugs: readonly Bug[] = [
     what: "the commit of a part does not use its ticket up, so a repeated request joins again",
     ports: { tickets: KeptAfterCommit },
     seenBy: ["whole work"],
+  },
+  {
+    ...ofTickets,
+    name: "commit-ignores-fence",
+    what: "a part on MySQL is voted for and committed while its service still holds the fence",
+    ports: { tickets: CommitsBehindFence },
+    seenBy: ["whole work", "termination"],
   },
   {
     ...ofTickets,

@@ -141,6 +141,7 @@ class Run {
         withoutPrepare: setup.withoutPrepare ?? [],
         hasTickets: setup.hasTickets ?? false,
         withoutJoin: setup.withoutJoin ?? [],
+        withHandover: setup.withHandover ?? [],
         protocol: setup.defaultProtocol,
         participants,
         coordinators,

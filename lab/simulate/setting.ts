@@ -114,6 +114,8 @@ export interface WorldOptions {
   readonly hasTickets?: boolean;
   /** Participants where they can join only through the coordinator, as with MariaDB. */
   readonly withoutJoin?: readonly NodeId[];
+  /** Participants whose server lists a part as prepared before it has left its session, as MySQL does. */
+  readonly withHandover?: readonly NodeId[];
   /** The nodes' names by role; absent: C, C2 …, P1 …, A1 …. */
   readonly names?: Readonly<Record<"coordinators" | "participants" | "acceptors", readonly NodeId[]>>;
   /** The storage of a node; null or absent: the simulated disk and resource. */

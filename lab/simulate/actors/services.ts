@@ -47,6 +47,8 @@ type HalfWay = () => Promise<boolean>;
 
 /** The longest time that a request or a statement of a service takes, in milliseconds. */
 const LATENCY_MS = 4;
+/** The longest time between the listing of a part and the release of its fence, in milliseconds. */
+const HANDOVER_MS = 200;
 const LOCK_RETRY_MS = 10;
 /** The share of sound calls that are answered early, and the longest time that their PREPARE takes, in milliseconds. */
 const [EARLY_SHARE, CLOSING_MS] = [0.4, 30];
@@ -144,13 +146,20 @@ export class Services {
         await this.pause(LOCK_RETRY_MS);
       }
     };
+    const prepare = async (): Promise<boolean> => {
+      if (!tickets.prepare(id)) return false;
+      if (this.world.options.withHandover?.includes(participant) === true)
+        await this.pause(this.world.random.next() ** 2 * HANDOVER_MS);
+      tickets.handOver(id);
+      return true;
+    };
     const [first, second] = statementsOf(invitation);
     const hasWorked = (await run(first)) && (await halfWay()) && (await run(second));
     await this.travel();
     if (!hasWorked) tickets.rollBack(id);
-    if (!hasWorked || !this.answersEarly(call)) return hasWorked && tickets.prepare(id);
+    if (!hasWorked || !this.answersEarly(call)) return hasWorked && prepare();
     void this.pause(this.world.random.next() * CLOSING_MS).then(
-      () => tickets.prepare(id) || this.excuse(call.dialogue),
+      async () => (await prepare()) || this.excuse(call.dialogue),
     );
     return true;
   }

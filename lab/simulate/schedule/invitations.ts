@@ -18,7 +18,9 @@ export function withInvitations(schedule: Schedule): Schedule {
   const random = randomFor(hashOf(`${schedule.seed} tickets`));
   const faultRate = random.pick([0, 0.2, 0.5]);
   const withoutJoin = lettered("P", schedule.setup.participants).filter(() => random.chance(0.2));
-  const setup = { ...schedule.setup, hasTickets: true, withoutJoin };
+  const ofServers = randomFor(hashOf(`${schedule.seed} handovers`));
+  const withHandover = lettered("P", schedule.setup.participants).filter(() => ofServers.chance(0.4));
+  const setup = { ...schedule.setup, hasTickets: true, withoutJoin, withHandover };
   const ofBegins = randomFor(hashOf(`${schedule.seed} tickets ahead`));
   const aheadRate = ofBegins.pick([0, 0.7]);
   const ahead = (): Pick<Invitation, "aheadMs"> =>

@@ -20,6 +20,8 @@ export interface Setup {
   readonly hasTickets?: boolean;
   /** Participants where they can join only through the coordinator, as with MariaDB. */
   readonly withoutJoin?: readonly NodeId[];
+  /** Participants whose server lists a part as prepared before it has left its session, as MySQL does. */
+  readonly withHandover?: readonly NodeId[];
   readonly participants: number;
   readonly coordinators: number;
   readonly acceptors: number;

@@ -2,6 +2,9 @@
  * The tickets in a simulated database server, behind the shipped `WithTickets`: what `nemcon.join` and its table do in
  * PostgreSQL. Parts run on the connections of services, so they go on when the participant crashes.
  *
+ * A prepared part is listed at once, and belongs to its session until the service has released its fence. If it is ended
+ * before that handover, the server confirms it, and keeps the part's locks without listing it, as MySQL does.
+ *
  * In the workload `tickets`, each service runs two statements. Most join in a simulated database server and prepare
  * there; the others join at the coordinator, as all do where the database has no `nemcon.join`. A branch has up to
  * three tickets, with or without statements of its own.
@@ -24,7 +27,9 @@ import { bytes } from "./work.ts";
 
 export interface TicketRow {
   readonly hash: string;
-  state: "unused" | "working" | "prepared" | "rolled-back";
+  state: "unused" | "working" | "prepared" | "rolled-back" | "unlisted";
+  /** It is prepared, and has not left its session yet. */
+  isFenced?: boolean;
   /** The participant cancels the waits of its part. */
   isWithdrawn?: true;
 }
@@ -70,9 +75,18 @@ export class SimulatedTickets {
   prepare(id: string): boolean {
     const result = this.execute(id, { act: "prepare", work: null }, false);
     const isPrepared = result?.kind === "prepared" && result.vote === "yes";
-    if (isPrepared) this.row(id).state = "prepared";
+    if (isPrepared) Object.assign(this.row(id), { state: "prepared", isFenced: true });
     else this.rollBack(id);
     return isPrepared;
+  }
+
+  handOver(id: string): void {
+    this.row(id).isFenced = false;
+  }
+
+  /** What the participant finds when it asks for the fence. */
+  protected seesFence(id: string): boolean {
+    return this.rows.get(id)?.isFenced === true;
   }
 
   /** The row is back afterwards, and shows that its ticket is used. */
@@ -93,6 +107,7 @@ export class SimulatedTickets {
 
   look(id: string): PartState {
     const kind = this.rows.get(id)?.state ?? "gone";
+    if (kind === "unlisted" || this.seesFence(id)) return { kind: "working" };
     return kind === "unused" ? { kind, role: "participant" } : { kind };
   }
 
@@ -102,8 +117,9 @@ export class SimulatedTickets {
 
   /** @returns whether the part was prepared, and so has ended */
   finish(id: string, decision: Decision): boolean {
-    if (this.rows.get(id)?.state !== "prepared") return false;
-    if (decision === "abort") this.rollBack(id);
+    if (this.rows.get(id)?.state !== "prepared" || this.seesFence(id)) return false;
+    if (this.row(id).isFenced === true) this.row(id).state = "unlisted";
+    else if (decision === "abort") this.rollBack(id);
     else {
       this.apply(id, "commit");
       this.rows.delete(id);
@@ -145,5 +161,5 @@ export class SimulatedTickets {
 }
 
 function isHeld({ state }: TicketRow): boolean {
-  return state === "working" || state === "prepared";
+  return state !== "unused" && state !== "rolled-back";
 }
