@@ -2,8 +2,8 @@
 
 require_relative "nemcon/copied_recipe"
 
-# Lets the requests of a Rails application on SQLite or PostgreSQL join nemcon's transactions. Handlers need no change:
-# a request with the header Nemcon-Ticket joins by itself. The calls below also work in a request without a ticket.
+# Lets the requests of a Rails application on PostgreSQL, MySQL or SQLite join nemcon's transactions. Handlers need no
+# change: a request with the header Nemcon-Ticket joins by itself. The calls below also work without a ticket.
 module Nemcon
   CopiedRecipe.refuse
 

@@ -33,8 +33,9 @@ module Nemcon
     private
 
     def log(statement, *details, **options, &block)
-      text, name = statement.is_a?(String) ? [statement, details[0]] : [statement.processed_sql, statement.name]
-      return nemcon_part.statement(text) { super } if nemcon_part
+      text, name, binds =
+        statement.is_a?(String) ? [statement, *details] : [statement.processed_sql, statement.name, statement.binds]
+      return nemcon_part.statement(text, binds || []) { super } if nemcon_part
 
       Request.part&.check_other_connection(self, text) unless name == "SCHEMA"
       super

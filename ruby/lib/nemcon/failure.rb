@@ -7,7 +7,9 @@ module Nemcon
 
   # Classifies the errors of Active Record and of its drivers.
   module Errors
-    CONFLICT_STATES = %w[40001 40P01].freeze
+    CONFLICT_STATES = %w[40001 40P01 XA102].freeze
+    # MySQL's client, or a server that closes the connection, reports these without a state of their own.
+    MYSQL_OUTAGE_NUMBERS = [2002, 2003, 2006, 2013, 2026, 2055, 4031].freeze
 
     class << self
       def to_failure(error)
@@ -28,7 +30,9 @@ module Nemcon
       def outage?(error)
         kinds = [ActiveRecord::ConnectionNotEstablished]
         kinds.push(PG::ConnectionBad, PG::UnableToSend) if defined?(PG::Error)
-        sql_state(error)&.start_with?("08", "57P0") || kinds.any? { with_cause(error).any?(_1) }
+        kinds.push(Mysql2::Error::TimeoutError) if defined?(Mysql2::Error) && !number(error)
+        sql_state(error)&.start_with?("08", "57P0") || MYSQL_OUTAGE_NUMBERS.include?(number(error)) ||
+          kinds.any? { with_cause(error).any?(_1) }
       end
 
       # The name of the server's function does not depend on its language, as the message does.
@@ -38,7 +42,10 @@ module Nemcon
         result_of(error).error_field(PG::PG_DIAG_SOURCE_FUNCTION) == "RevalidateCachedQuery"
       end
 
-      def sql_state(error) = result_of(error)&.error_field(PG::PG_DIAG_SQLSTATE)
+      def sql_state(error) = result_of(error)&.error_field(PG::PG_DIAG_SQLSTATE) || of_mysql(error)&.sql_state
+
+      # MySQL's own number for the error.
+      def number(error) = of_mysql(error)&.error_number
 
       private
 
@@ -48,6 +55,8 @@ module Nemcon
       end
 
       def result_of(error) = (with_cause(error).grep(PG::Error).first&.result if defined?(PG::Error))
+
+      def of_mysql(error) = (with_cause(error).grep(Mysql2::Error).first if defined?(Mysql2::Error))
 
       def with_cause(error) = [error, error.cause]
     end

@@ -13,7 +13,7 @@ module Nemcon
     def self.for(env)
       pool = ActiveRecord::Base.connection_pool
       db = pool.respond_to?(:lease_connection) ? pool.lease_connection : pool.connection
-      kind = [Sqlite, Postgres].find { _1::ADAPTERS.include?(db.adapter_name) }
+      kind = [Sqlite, Postgres, Mysql].find { _1::ADAPTERS.include?(db.adapter_name) }
       raise Failure, "INVALID_REQUEST The gem nemcon-rails can't join on #{db.adapter_name}." unless kind
       raise Failure, "INVALID_REQUEST A transaction is open before the request joins." if db.transaction_open?
 
@@ -103,16 +103,16 @@ module Nemcon
 
     def refuse(why) = fail_with(Failure.new("INVALID_REQUEST #{why}"))
 
-    def statement(text, &send)
+    def statement(text, binds, &send)
       @statement_count += 1
-      sql = Sql.of(@db, text)
+      sql = read(text)
       return send.call if sql.savepoint? && open?
       raise @failure if @failure
 
       refuse("The request's connection was used in another thread.") unless Thread.current == @thread
-      refuse("#{sql.unsupported} can't be sent under a ticket.") if sql.unsupported
       check_open
-      execute(sql, &send)
+      refuse("#{sql.unsupported} can't be sent under a ticket.") if sql.unsupported
+      execute(sql, binds, &send)
     end
 
     def check_other_connection(other, text)
@@ -132,6 +132,8 @@ module Nemcon
 
     private
 
+    def read(text) = Sql.of(@db, text)
+
     def committed? = (@decision ||= @transaction ? Sidecar.await_decision(@transaction) : "aborted") == "committed"
 
     def independent?(config)
@@ -150,14 +152,16 @@ module Nemcon
       failing_part_on_error do
         take_turn
         @db.nemcon_part = self
-        # The handler's transactions become savepoints, so that its rollbacks keep their meaning.
-        unwatched { @db.begin_transaction(joinable: false, _lazy: false) }
+        begin_transaction
         @driver = @db.raw_connection
         join
         @db.execute("SELECT 1", "nemcon")
         refuse("The gem nemcon-rails can't see the statements of this version of Rails.") if @statement_count.zero?
       end
     end
+
+    # The handler's transactions become savepoints, so that its rollbacks keep their meaning.
+    def begin_transaction = unwatched { @db.begin_transaction(joinable: false, _lazy: false) }
 
     # The body is read here, since it may run SQL.
     def handle

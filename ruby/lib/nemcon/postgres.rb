@@ -46,7 +46,7 @@ module Nemcon
       @db.clear_cache! if @has_stale_statement && @db.active?
     end
 
-    def execute(sql, &send)
+    def execute(sql, _binds, &send)
       return guarded(&send) if @has_read && sql.overwrites? && @driver.transaction_status == PG::PQTRANS_INTRANS
 
       with_statement_savepoint(&send)

@@ -3,6 +3,7 @@
 require_relative "sql/assignments"
 require_relative "sql/keywords"
 require_relative "sql/lexer"
+require_relative "sql/mysql"
 require_relative "sql/tables"
 
 module Nemcon
@@ -22,14 +23,15 @@ module Nemcon
       end
     end
 
-    def initialize(text, dialect)
-      @statements = Lexer.new(text, dialect).statements.map { Keywords.new(_1).with_names_quoted }
+    def initialize(text, dialect, modes = [])
+      @lexer = Lexer.new(text, dialect, modes)
+      @statements = @lexer.statements.map { Keywords.new(_1).with_names_quoted }
     end
 
     def tables = @tables ||= Tables.new(@statements)
 
     # The name of the first statement or function that can't run under a ticket, or nil.
-    def unsupported = @statements.filter_map { unsupported_verb(_1) || unsupported_function(_1) }.first
+    def unsupported = @statements.filter_map { unsupported_verb(_1) || called_function(_1, UNSUPPORTED_FUNCTION) }.first
 
     # Whether the text is one SAVEPOINT, RELEASE or ROLLBACK TO.
     def savepoint? = @statements.one? && savepoint_statement?(@statements.first)
@@ -66,8 +68,8 @@ module Nemcon
       tokens.first.upcase if UNSUPPORTED_VERBS.include?(tokens.first) && !savepoint_statement?(tokens)
     end
 
-    def unsupported_function(tokens)
-      tokens.each_cons(2).filter_map { |token, after| Lexer.name(token) if after == "(" }.grep(UNSUPPORTED_FUNCTION)[0]
+    def called_function(tokens, pattern)
+      tokens.each_cons(2).filter_map { |token, after| Lexer.name(token) if after == "(" }.grep(pattern).first
     end
   end
   private_constant :Sql

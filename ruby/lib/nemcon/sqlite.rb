@@ -40,7 +40,7 @@ module Nemcon
     # A second connection to the request's file would wait for the request's own lock.
     def independent?(config) = super && config.database != @db.pool.db_config.database
 
-    def execute(sql)
+    def execute(sql, _binds)
       values = sql.foreign_keys_values
       if values.any? && (values - FOREIGN_KEYS_SPELLINGS[query(["PRAGMA foreign_keys"])]).any?
         refuse("SQLite ignores PRAGMA foreign_keys within a ticket's transaction.")

@@ -11,6 +11,8 @@ module Nemcon
       WORD = /[a-z_\x80-\xff][\w$\x80-\xff]*+/ni
       NUMBER = /\d++(?:\.\d*+)?|\.\d++/
       SYMBOL = /::|./m
+      # `place` is the range of its bytes.
+      Token = Struct.new(:text, :place)
 
       # The first rule that matches counts. Whatever is left open takes the rest of the text.
       RULES = {
@@ -27,10 +29,16 @@ module Nemcon
           name: /(?:"[^"]*+"?)++|(?:`[^`]*+`?)++|\[[^\]]*+\]?/
         },
         mysql: {
-          space: %r{\s++|(?:--\s|\#)[^\n]*+|/\*.*?(?:\*/|\z)}m,
-          value: /'(?:[^'\\]++|\\.|'')*+'?|"(?:[^"\\]++|\\.|"")*+"?|\?/m,
-          name: /(?:`[^`]*+`?)++/
+          code_comment: %r{/\*!\d*+},
+          space: %r{\s++|(?:--(?=\s|\z)|\#)[^\n]*+|/\*.*?(?:\*/|\z)}m,
+          name: /(?:`[^`]*+`?)++/,
+          value: /'(?:[^'\\]++|\\.|'')*+'?|"(?:[^"\\]++|\\.|"")*+"?|\?/m
         }
+      }.freeze
+      # The rules that MySQL's sql_mode replaces.
+      MODES = {
+        "ANSI_QUOTES" => { name: /(?:`[^`]*+`?)++|(?:"[^"]*+"?)++/ },
+        "NO_BACKSLASH_ESCAPES" => { value: /(?:'[^']*+'?)++|(?:"[^"]*+"?)++|\?/ }
       }.freeze
 
       class << self
@@ -40,18 +48,25 @@ module Nemcon
         def name(token) = token.start_with?('"') ? token[1..-2] : (token if word?(token))
       end
 
-      def initialize(text, dialect)
+      def initialize(text, dialect, modes = [])
         @scanner = StringScanner.new(text.b)
-        @rules = RULES.fetch(dialect)
+        @rules = RULES.fetch(dialect).merge(*MODES.slice(*modes).values)
+      end
+
+      def tokens
+        @tokens ||= [].tap do |tokens|
+          until @scanner.eos?
+            start = @scanner.pos
+            text = next_token
+            tokens << Token.new(text, start...@scanner.pos) if text
+          end
+        end
       end
 
       # Returns the tokens of each statement that has any.
       def statements
         statements = [[]]
-        until @scanner.eos?
-          token = next_token or next
-          token == ";" ? statements << [] : statements.last << token
-        end
+        tokens.each { _1.text == ";" ? statements << [] : statements.last << _1.text }
         statements.reject(&:empty?)
       end
 
@@ -59,15 +74,24 @@ module Nemcon
 
       # Returns nil for a space or a comment.
       def next_token
+        return mark_code_comment(false) if @is_in_code_comment && @scanner.skip("*/")
+
         kind, = @rules.find { |_kind, pattern| @scanner.skip(pattern) }
         case kind
         when :space then nil
+        when :code_comment then mark_code_comment(true)
         when :nested_comment then skip_nested_comment
         when :value then VALUE
         when :dollar_quote then skip_dollar_quote
         when :name then %("#{@scanner.matched[1..-2].downcase}")
         else @scanner.scan(WORD)&.downcase || @scanner.scan(NUMBER) || @scanner.scan(SYMBOL)
         end
+      end
+
+      # MySQL runs the text of a comment /*! … */, so only its marks are skipped.
+      def mark_code_comment(is_open)
+        @is_in_code_comment = is_open
+        nil
       end
 
       def skip_nested_comment

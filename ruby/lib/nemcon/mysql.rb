@@ -1,0 +1,196 @@
+# frozen_string_literal: true
+
+module Nemcon
+  # The request runs an XA transaction by the statements in its ticket's row, and the participant ends it.
+  class Mysql < Part
+    ADAPTERS = %w[Mysql2].freeze
+    Ticket = Struct.new(:state, :opening, :closing, :abandoning, :unsafe_tables, :level, :modes, :autocommit)
+    TICKET_QUERY = "SELECT state, first, last, abandon, unsafe_tables, @@transaction_isolation, @@sql_mode, " \
+                   "@@autocommit FROM nemcon_tickets WHERE hash = SHA2('%s', 256)"
+    # The application's own options for results must not change what the gem reads.
+    PLAIN_ROWS = { as: :array, cast: false, stream: false, async: false }.freeze
+    NO_TICKETS_ERRORS = [1142, 1143, 1146].freeze
+    CANCELLED_ERROR = 1317
+    TICKET_IN_USE_ERROR = 1440
+    ROW_HELD_ERROR = 3572
+
+    # Lets the part begin its transaction by itself, and choose the text of a query.
+    module Adapter
+      def begin_db_transaction = (super if !nemcon_part || transaction_open?)
+
+      def execute(text, ...) = super(nemcon_text(text), ...)
+
+      private
+
+      # Each version of Rails has some of these, and calls them before it looks for a prepared statement.
+      def raw_execute(text, ...) = super(nemcon_text(text), ...)
+      def exec_stmt_and_free(text, ...) = super(nemcon_text(text), ...)
+
+      def nemcon_text(text) = nemcon_part ? nemcon_part.translate(text) : text
+    end
+
+    def check_isolation(level)
+      return if level.to_s.tr("_ ", "-").casecmp?(@row.level)
+
+      refuse("The isolation level #{level} has to be the connection's default.")
+    end
+
+    # The writes wait for the locks of the aborted transaction by themselves.
+    def write_again = yield
+
+    # Without a ticket the query would have a new snapshot, with the writes of those who have had the request's locks.
+    def translate(text)
+      return text unless !@failure && behind_locks? && (sql = read(text)).reads_snapshot?
+      return sql.with_shared_locks unless sql.set_operator
+
+      refuse("#{sql.set_operator} after a write or a lock needs the isolation level read committed.")
+    end
+
+    def statement(text, binds)
+      note_transaction_start if outside_local_transaction?
+      super
+    rescue ActiveRecord::ActiveRecordError => e
+      fatal?(e) ? break_off(e) : raise
+    end
+
+    private
+
+    def take_turn = @db.extend(Adapter)
+    def abandon(_why) = nil
+    def read(text) = Sql::Mysql.new(text, @modes || [])
+    def query(text) = @driver.query(text, PLAIN_ROWS)&.first
+    def outside_local_transaction? = @db.open_transactions <= 1
+
+    # With `reconnect: true` the driver fails a statement of a transaction, but a ping opens another session.
+    def open? = @driver && !@is_broken && !@driver.closed? && [nil, @driver.thread_id].include?(@session)
+
+    # Adapter holds the BEGIN back, since XA can't start within a transaction.
+    def begin_transaction = @db.begin_transaction(joinable: false, _lazy: false)
+
+    def join
+      @row = read_ticket or raise Failure, "TICKET_REFUSED This ticket is unknown, over, or not for this database."
+      raise Failure, "TICKET_REFUSED This ticket has been used." unless @row.state == "unused"
+
+      refuse("The connection needs autocommit.") unless @row.autocommit == "1"
+      @modes = @row.modes.split(",")
+      @unsafe_tables = @row.unsafe_tables.to_s.split("\n")
+      @session = @driver.thread_id
+      @is_in_xa = true
+      run_list(@row.opening, "TICKET_REFUSED")
+    end
+
+    def prepare
+      run_list(@row.closing, "INVALID_REQUEST")
+      @is_in_xa = false
+    end
+
+    def read_ticket
+      query(format(TICKET_QUERY, @driver.escape(@ticket)))&.then { Ticket.new(*_1) }
+    rescue Mysql2::Error => e
+      raise if Errors.outage?(e)
+
+      if query("SELECT VERSION()").first.include?("MariaDB")
+        refuse("MariaDB can lose a part's commit. The service needs MySQL, PostgreSQL, " \
+               "or the join through the coordinator.")
+      end
+      raise unless NO_TICKETS_ERRORS.include?(e.error_number)
+
+      raise Failure, "TICKET_REFUSED The service can't read nemcon_tickets. " \
+                     "The participant needs parts: allowed, and nemcon doctor names missing rights."
+    end
+
+    # @param reason of a failure that the participant's statements name themselves
+    def run_list(list, reason)
+      # A procedure's further results would keep the connection from taking a statement.
+      @driver.abandon_results!
+      list.split("; ").each { query(_1) }
+    rescue Mysql2::Error => e
+      raise Failure, "TICKET_REFUSED This ticket is in use." if e.error_number == TICKET_IN_USE_ERROR
+
+      cause = e.message.b[/nemcon: ([^']*)/, 1] or raise
+      raise Failure, "#{reason} #{cause}"
+    end
+
+    # A ROLLBACK fails within XA, so a connection that can't leave it is closed.
+    def roll_back
+      leave_xa if @is_in_xa && @db.nemcon_part && open?
+      super
+    end
+
+    def leave_xa
+      run_list(@row.abandoning, "OPERATION_FAILED")
+    rescue StandardError
+      @is_broken = true
+    end
+
+    def fatal?(error)
+      Errors.outage?(error) || Errors.number(error) == CANCELLED_ERROR || Errors.sql_state(error)&.match?(/\A(40|XA)/)
+    end
+
+    # The savepoints may be gone, so no further statement is sent.
+    def break_off(error)
+      @is_broken = true
+      fail_with(error)
+    end
+
+    # Outside a local transaction, each statement is a transaction of its own, or begins or ends a local one.
+    def note_transaction_start
+      @is_snapshot_old = @has_snapshot
+      @is_read_only = @is_next_read_only
+      @is_next_read_only = false
+    end
+
+    def behind_locks?
+      @has_locks && @row.level == "REPEATABLE-READ" && (outside_local_transaction? ? @has_snapshot : @is_snapshot_old)
+    end
+
+    def execute(sql, binds)
+      return note_characteristics(sql.characteristics) if sql.characteristics
+
+      check_writes(sql) if sql.writes?
+      refuse("The gem nemcon-rails can't add locks in this version of Rails.") if behind_locks? && sql.reads_snapshot?
+      guard(sql, binds) if @has_read && @row.level != "SERIALIZABLE"
+      yield
+    ensure
+      @has_read ||= sql.reads?
+      @has_snapshot ||= sql.takes_snapshot?
+      @has_locks ||= sql.takes_locks?
+    end
+
+    # MySQL takes no SET TRANSACTION within XA, so the part does what it asks for.
+    def note_characteristics(list)
+      refuse("SET TRANSACTION has to come before its local transaction.") unless outside_local_transaction?
+      list.filter_map { _1[/\Aisolation level (.*)/, 1] }.each { check_isolation(_1) }
+      @is_next_read_only = list.include?("read only") || (@is_read_only && !list.include?("read write"))
+      nil
+    end
+
+    def check_writes(sql)
+      refuse("A READ ONLY transaction can't write.") if @is_read_only
+      table = (sql.targets.map { _1.dup.force_encoding("UTF-8").scrub.downcase } & @unsafe_tables).first
+      refuse("A write to the table #{table} can't be rolled back, since it is not InnoDB's.") if table
+    end
+
+    # A value that is written back to a locked row may stem from before the write of the lock's holder.
+    def guard(sql, binds)
+      rows, own_binds = sql.overwritten_rows(binds)
+      return unless rows && held?(rows, own_binds)
+
+      # If no row is left after the wait, a version column has noticed the holder's write.
+      return if lock_rows("#{rows} FOR UPDATE", own_binds).empty?
+
+      fail_with(Failure.new("CONFLICT Another transaction was changing this row."))
+    end
+
+    # The UPDATE itself reports an error in its clauses.
+    def held?(rows, binds)
+      lock_rows("#{rows} FOR UPDATE NOWAIT", binds)
+      false
+    rescue ActiveRecord::StatementInvalid => e
+      fatal?(e) ? raise : Errors.number(e) == ROW_HELD_ERROR
+    end
+
+    def lock_rows(text, binds) = unwatched { @db.exec_query(text, "nemcon", binds) }
+  end
+  private_constant :Mysql
+end
