@@ -15,6 +15,7 @@ use Nemcon\Laravel\Internal\CopiedRecipe;
 use Nemcon\Laravel\Internal\Current;
 use Nemcon\Laravel\Internal\HeldMail;
 use Nemcon\Laravel\Internal\Middleware;
+use Nemcon\Laravel\Internal\Mysql;
 use Nemcon\Laravel\Internal\RecountingRateLimiter;
 use Nemcon\Laravel\Internal\Sessions\SessionHandler;
 use Nemcon\Laravel\Internal\TransactionsManager;
@@ -58,6 +59,9 @@ final class ServiceProvider extends BaseServiceProvider
 
     private function watch(Database $db): Database
     {
+        if ($db->getDriverName() === 'mysql') {
+            Mysql::avoidLeftParts($db);
+        }
         $db->setTransactionManager($this->app['db.transactions']);
         return $db->beforeExecuting(fn ($sql) => Current::$part?->checkConnection($db, $sql));
     }

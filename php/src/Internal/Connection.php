@@ -18,8 +18,8 @@ final class Connection extends PDO
 
     public function prepare(string $query, array $options = []): PDOStatement|false
     {
-        $class = [Statement::class, [$this->driver]];
-        return $this->pdo->prepare($query, [PDO::ATTR_STATEMENT_CLASS => $class] + $options);
+        $class = [Statement::class, [$this->driver, $query]];
+        return $this->pdo->prepare($this->driver->translate($query), [PDO::ATTR_STATEMENT_CLASS => $class] + $options);
     }
 
     public function exec(string $statement): int|false
@@ -28,12 +28,14 @@ final class Connection extends PDO
             $this->driver->beginLocal();
             return 0;
         }
-        return $this->driver->statement($statement, fn () => $this->pdo->exec($statement));
+        $text = $this->driver->translate($statement);
+        return $this->driver->statement($statement, fn () => $this->pdo->exec($text));
     }
 
     public function query(string $query, ?int $fetchMode = null, mixed ...$fetchModeArgs): PDOStatement|false
     {
-        return $this->driver->statement($query, fn () => $this->pdo->query($query, $fetchMode, ...$fetchModeArgs));
+        $text = $this->driver->translate($query);
+        return $this->driver->statement($query, fn () => $this->pdo->query($text, $fetchMode, ...$fetchModeArgs));
     }
 
     public function beginTransaction(): bool

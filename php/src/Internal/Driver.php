@@ -34,13 +34,15 @@ abstract class Driver
         rescue($this->rollBack(...), report: false);
     }
 
+    /** @return string what the database gets in place of the application's text */
+    public function translate(string $text): string
+    {
+        return $text;
+    }
+
     public function statement(string $text, Closure $send, ?PDOStatement $statement = null): mixed
     {
-        $this->part->checkOpen();
-        $sql = $this->read($text);
-        if ($unsupported = $sql->unsupported()) {
-            $this->part->refuse("$unsupported can't be sent under a ticket.");
-        }
+        $sql = $this->check($text);
         if ($savepoint = $sql->savepoint()) {
             return tap($send(), fn () => $this->part->noteSavepoint(...$savepoint));
         }
@@ -51,7 +53,7 @@ abstract class Driver
     {
         $this->part->checkOpen();
         $this->isInLocalTransaction && throw new PDOException('There is already an active transaction');
-        $this->query('SAVEPOINT nemcon_local');
+        $this->run('SAVEPOINT nemcon_local');
         $this->part->noteSavepoint('savepoint', 'nemcon_local');
         $this->isInLocalTransaction = true;
     }
@@ -63,22 +65,37 @@ abstract class Driver
         if ($commits) {
             $this->part->checkOpen();
             try {
-                $this->pdo->exec('RELEASE nemcon_local');
+                $this->pdo->exec('RELEASE SAVEPOINT nemcon_local');
                 return;
             } catch (PDOException $error) {
                 // After a caught error, PostgreSQL's COMMIT rolls back too.
                 $error->getCode() === '25P02' || $this->part->fail($error);
             }
         }
-        $this->query('ROLLBACK TO nemcon_local', 'RELEASE nemcon_local');
+        $this->run('ROLLBACK TO nemcon_local', 'RELEASE SAVEPOINT nemcon_local');
         $this->part->noteSavepoint('rollback', 'nemcon_local');
+    }
+
+    protected function check(string $text): Sql
+    {
+        $this->part->checkOpen();
+        $sql = $this->read($text);
+        if ($unsupported = $sql->unsupported()) {
+            $this->part->refuse("$unsupported can't be sent under a ticket.");
+        }
+        return $sql;
     }
 
     protected function begin(): void
     {
         $this->query('BEGIN');
         $this->hasBegun = true;
-        // A persistent connection would keep the transaction after `exit` or a fatal error.
+        $this->rollBackAtShutdown();
+    }
+
+    /** A persistent connection would keep the transaction after `exit` or a fatal error. */
+    protected function rollBackAtShutdown(): void
+    {
         if ($this->pdo->getAttribute(PDO::ATTR_PERSISTENT)) {
             register_shutdown_function(fn () => rescue($this->rollBack(...), report: false));
         }
@@ -97,5 +114,10 @@ abstract class Driver
     {
         $run = fn ($_, $sql) => $this->pdo->query($sql)->fetchColumn();
         return $this->part->failingOnError(fn () => array_reduce($statements, $run));
+    }
+
+    private function run(string ...$statements): void
+    {
+        $this->part->failingOnError(fn () => array_map($this->pdo->exec(...), $statements));
     }
 }

@@ -16,6 +16,8 @@ final class Errors
 {
     use DetectsLostConnections;
 
+    private const CONFLICT_STATES = ['40001', '40P01', 'XA102'];
+
     /** Its reason tells the caller that a retry may succeed. */
     public static function outage(): Failure
     {
@@ -40,7 +42,7 @@ final class Errors
         $raised = preg_match('/nemcon: (.*)/', $error->getMessage(), $found) ? $found[1] : '';
         $isLocked = ($error->errorInfo[2] ?? '') === 'database is locked';
         return new Failure(match (true) {
-            $isLocked, $state === '40001', $state === '40P01' => 'CONFLICT The request has lost a conflict.',
+            $isLocked, in_array($state, self::CONFLICT_STATES, true) => 'CONFLICT The request has lost a conflict.',
             $state === 'NC004' => "INVALID_REQUEST $raised",
             str_starts_with($state, 'NC0') => "TICKET_REFUSED $raised",
             default => "OPERATION_FAILED The request failed with $state.",

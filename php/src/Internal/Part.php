@@ -48,6 +48,7 @@ final class Part
                 $this->driver = match ($this->db->getDriverName()) {
                     'sqlite' => new Sqlite($this, $this->db->getPdo(), $this->ticket),
                     'pgsql' => new Postgres($this, $this->db->getPdo(), $this->ticket),
+                    'mysql', 'mariadb' => new Mysql($this, $this->db, $this->ticket),
                     default => $this->refuse("nemcon/laravel can't join on {$this->db->getDriverName()}."),
                 };
                 if ($this->db->transactionLevel() > 0) {

@@ -14,7 +14,7 @@ use Nemcon\Laravel\Internal\Sql\Tables;
  *
  * @internal
  */
-final class Sql
+class Sql
 {
     /** These statements and functions end the transaction, or have an effect that its savepoints can't reproduce. */
     private const UNSUPPORTED_VERBS = ['begin', 'commit', 'end', 'abort', 'rollback', 'notify', 'vacuum'];
@@ -22,13 +22,19 @@ final class Sql
     private const READING_VERBS = ['select', 'with', 'show', 'set', 'pragma'];
     private const WRITING_WORDS = ['into', 'update', 'delete'];
 
-    /** @var list<list<string>> */
-    private array $statements;
+    /** @var list<list<string>> the tokens of each statement that has any */
+    protected array $statements;
     private ?Tables $tables = null;
 
-    public function __construct(string $text, Dialect $dialect)
+    /** @param list<string> $modes MySQL's sql_mode */
+    public function __construct(string $text, Dialect $dialect, array $modes = [])
     {
-        $this->statements = array_map(Keywords::withNamesQuoted(...), Lexer::statements($text, $dialect));
+        [$statements, $count] = [[], 0];
+        foreach (Lexer::tokens($text, $dialect, $modes) as [$token, $start, $end]) {
+            $this->noteToken($token, $start, $end);
+            $token === ';' ? $count++ : $statements[$count][] = $token;
+        }
+        $this->statements = array_map(Keywords::withNamesQuoted(...), array_values($statements));
     }
 
     public static function of(Database $db, string $text): self
@@ -55,11 +61,8 @@ final class Sql
             if (in_array($tokens[0], self::UNSUPPORTED_VERBS, true) && !self::isSavepointStatement($tokens)) {
                 return strtoupper($tokens[0]);
             }
-            foreach (array_keys($tokens, '(', true) as $at) {
-                $function = Lexer::name($tokens[$at - 1] ?? '') ?? '';
-                if (preg_match(self::UNSUPPORTED_FUNCTION, $function)) {
-                    return strtoupper($function);
-                }
+            if ($function = self::calledFunction($tokens, self::UNSUPPORTED_FUNCTION)) {
+                return $function;
             }
         }
         return null;
@@ -119,6 +122,23 @@ final class Sql
             }
         }
         return false;
+    }
+
+    /** Lets a subclass keep the places of tokens, which would take much memory in a bulk insert. */
+    protected function noteToken(string $token, int $start, int $end): void
+    {
+    }
+
+    /** @param list<string> $tokens */
+    protected static function calledFunction(array $tokens, string $pattern): ?string
+    {
+        foreach (array_keys($tokens, '(', true) as $at) {
+            $function = Lexer::name($tokens[$at - 1] ?? '') ?? '';
+            if (preg_match($pattern, $function)) {
+                return strtoupper($function);
+            }
+        }
+        return null;
     }
 
     /** @return list<string> no tokens if the text has several statements */

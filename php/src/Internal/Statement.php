@@ -2,6 +2,7 @@
 
 namespace Nemcon\Laravel\Internal;
 
+use PDO;
 use PDOStatement;
 
 /**
@@ -11,12 +12,47 @@ use PDOStatement;
  */
 final class Statement extends PDOStatement
 {
-    private function __construct(private Driver $driver)
+    /** @var array<int|string, array{mixed, int}> */
+    private array $bindings = [];
+
+    /** @param string $text as the application has written it */
+    private function __construct(private Driver $driver, private string $text)
     {
+    }
+
+    /** @return array<int|string, array{mixed, int}> each value with its type, by its number or by `:name` */
+    public function bindings(): array
+    {
+        return $this->bindings;
+    }
+
+    public function bindValue(string|int $param, mixed $value, int $type = PDO::PARAM_STR): bool
+    {
+        $this->bindings[self::keyOf($param)] = [$value, $type];
+        return parent::bindValue($param, $value, $type);
+    }
+
+    public function bindParam(
+        string|int $param,
+        mixed &$var,
+        int $type = PDO::PARAM_STR,
+        int $maxLength = 0,
+        mixed $driverOptions = null,
+    ): bool {
+        $this->bindings[self::keyOf($param)] = [&$var, $type];
+        return parent::bindParam($param, $var, $type, $maxLength, $driverOptions);
     }
 
     public function execute(?array $params = null): bool
     {
-        return $this->driver->statement($this->queryString, fn () => parent::execute($params), $this);
+        foreach ($params ?? [] as $key => $value) {
+            $this->bindings[self::keyOf(is_int($key) ? $key + 1 : $key)] = [$value, PDO::PARAM_STR];
+        }
+        return $this->driver->statement($this->text, fn () => parent::execute($params), $this);
+    }
+
+    private static function keyOf(string|int $parameter): string|int
+    {
+        return is_int($parameter) ? $parameter : ':' . ltrim($parameter, ':');
     }
 }

@@ -22,7 +22,7 @@ enum Dialect
         return match ($this) {
             self::Postgres => '/\s+|--[^\n\r]*/A',
             self::Sqlite => '/\s+|--[^\n]*/A',
-            self::Mysql => '/\s+|(?:--\s|#)[^\n]*/A',
+            self::Mysql => '/\s+|(?:--(?=\s|\z)|#)[^\n]*/A',
         };
     }
 
@@ -37,13 +37,22 @@ enum Dialect
         return $this === self::Mysql ? ["'", '"'] : ["'"];
     }
 
-    /** @return array<string, string> the marks that open a quoted name, with those that close it */
-    public function nameMarks(): array
+    /** @param list<string> $modes MySQL's sql_mode */
+    public function hasEscapes(array $modes): bool
+    {
+        return $this === self::Mysql && !in_array('NO_BACKSLASH_ESCAPES', $modes, true);
+    }
+
+    /**
+     * @param list<string> $modes MySQL's sql_mode
+     * @return array<string, string> the marks that open a quoted name, with those that close it
+     */
+    public function nameMarks(array $modes): array
     {
         return match ($this) {
             self::Postgres => ['"' => '"'],
             self::Sqlite => ['"' => '"', '`' => '`', '[' => ']'],
-            self::Mysql => ['`' => '`'],
+            self::Mysql => in_array('ANSI_QUOTES', $modes, true) ? ['`' => '`', '"' => '"'] : ['`' => '`'],
         };
     }
 }

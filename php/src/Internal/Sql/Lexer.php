@@ -15,25 +15,25 @@ final class Lexer
     private const DOLLAR_QUOTE = '/\$(?:[a-z_\x80-\xff][\w\x80-\xff]*)?\$/Ai';
 
     private int $at = 0;
+    private bool $isInCodeComment = false;
 
-    private function __construct(private string $text, private Dialect $dialect)
+    private function __construct(private string $text, private Dialect $dialect, private array $modes)
     {
     }
 
-    /** @return list<list<string>> the tokens of each statement that has any */
-    public static function statements(string $text, Dialect $dialect): array
+    /**
+     * @param list<string> $modes MySQL's sql_mode
+     * @return iterable<array{string, int, int}> each token, with the places where it begins and ends
+     */
+    public static function tokens(string $text, Dialect $dialect, array $modes = []): iterable
     {
-        $lexer = new self($text, $dialect);
-        [$statements, $count] = [[], 0];
-        while ($lexer->at < strlen($text)) {
+        $lexer = new self($text, $dialect, $modes);
+        while (($start = $lexer->at) < strlen($text)) {
             $token = $lexer->nextToken();
-            if ($token === ';') {
-                $count++;
-            } elseif ($token !== null) {
-                $statements[$count][] = $token;
+            if ($token !== null) {
+                yield [$token, $start, $lexer->at];
             }
         }
-        return array_values($statements);
     }
 
     public static function isWord(string $token): bool
@@ -52,12 +52,12 @@ final class Lexer
     {
         $first = $this->text[$this->at];
         $isPostgres = $this->dialect === Dialect::Postgres;
-        if ($this->scan($this->dialect->space()) !== null || $this->skipBlockComment()) {
+        if ($this->scan($this->dialect->space()) !== null || $this->skipCodeMark() || $this->skipBlockComment()) {
             return null;
-        } elseif ($closing = $this->dialect->nameMarks()[$first] ?? null) {
+        } elseif ($closing = $this->dialect->nameMarks($this->modes)[$first] ?? null) {
             return '"' . strtolower($this->scanQuoted($closing, hasEscapes: false)) . '"';
         } elseif (in_array($first, $this->dialect->stringMarks(), true)) {
-            $this->scanQuoted($first, hasEscapes: $this->dialect === Dialect::Mysql);
+            $this->scanQuoted($first, hasEscapes: $this->dialect->hasEscapes($this->modes));
         } elseif ($isPostgres && $this->scan("/e(?=')/Ai")) {
             $this->scanQuoted("'", hasEscapes: true);
         } elseif ($isPostgres && ($mark = $this->scan(self::DOLLAR_QUOTE))) {
@@ -90,6 +90,16 @@ final class Lexer
             }
             $this->at += strlen($pair);
         }
+    }
+
+    /** MySQL runs the text of a comment that begins with an exclamation mark, so only its marks are skipped. */
+    private function skipCodeMark(): bool
+    {
+        if ($this->dialect !== Dialect::Mysql || !$this->scan($this->isInCodeComment ? '~\*/~A' : '~/\*!\d*~A')) {
+            return false;
+        }
+        $this->isInCodeComment = !$this->isInCodeComment;
+        return true;
     }
 
     /** Only PostgreSQL's comments nest. */
