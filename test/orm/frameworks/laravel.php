@@ -134,16 +134,15 @@ final class Steps
 
     private function begin(string $modes): void
     {
-        DB::beginTransaction();
-        if ($modes !== '') {
-            DB::statement("SET TRANSACTION $modes");
-        }
+        $set = fn () => $modes !== '' && DB::statement("SET TRANSACTION $modes");
+        $steps = [$set, DB::connection()->beginTransaction(...)];
+        array_map(value(...), DB::getDriverName() === 'mysql' ? $steps : array_reverse($steps));
     }
 
     private function sql(?string $connection, string $text): array
     {
         $db = DB::connection($connection);
-        if (str_starts_with($text, 'SELECT')) {
+        if (preg_match('/^(SELECT|SHOW)/', $text)) {
             $texts = fn ($row) => array_map(fn ($it) => $it === null ? null : "$it", array_values((array) $row));
             return ['rows' => array_map($texts, $db->select($text))];
         }
@@ -218,6 +217,10 @@ $folder = getenv('FOLDER');
 $url = getenv('DATABASE');
 $sqlite = fn ($file) => ['driver' => 'sqlite', 'database' => $file, 'foreign_key_constraints' => true];
 $own = str_starts_with($url, '/') ? $sqlite($url) : ['url' => $url];
+if (str_starts_with($url, 'mysql:')) {
+    $own = ['url' => strtok($url, '?'), 'charset' => 'utf8mb4'];
+    $own += array_filter(['isolation_level' => getenv('ISOLATION')]);
+}
 $others = ['other' => $sqlite("$folder/other.db"), 'cache' => $sqlite("$folder/cache.db")];
 if (getenv('CACHE_DATABASE')) {
     $others['cache'] = $own;
@@ -276,11 +279,12 @@ $app->booted(function () use ($folder, $sessions, $limiter) {
         return;
     }
     if ($sessions === 'database') {
-        DB::statement('CREATE TABLE IF NOT EXISTS sessions (id text PRIMARY KEY, payload text, last_activity integer,
-            user_id integer, ip_address text, user_agent text)');
+        DB::statement('CREATE TABLE IF NOT EXISTS sessions (id varchar(255) PRIMARY KEY, payload text,
+            last_activity integer, user_id integer, ip_address text, user_agent text)');
     }
     if ($limiter === 'database') {
-        DB::statement('CREATE TABLE IF NOT EXISTS cache (key text PRIMARY KEY, value text, expiration integer)');
+        $key = DB::getQueryGrammar()->wrap('key');
+        DB::statement("CREATE TABLE IF NOT EXISTS cache ($key varchar(255) PRIMARY KEY, value text, expiration int)");
     }
     mkdir("$folder/sessions");
 });

@@ -50,6 +50,9 @@
  *
  * Laravel's `POST /orders/limited` allows three requests, and counts them in the default connection if LIMITER is
  * `database`. PERSISTENT makes that connection persistent. CACHE_DATABASE gives the connection `cache` the same database.
+ *
+ * On MySQL, ISOLATION is the connection's level, such as `read committed`. Rails also takes SQL_MODE, and further
+ * settings of database.yml as JSON in CONNECTION. WORKERS is the number of PHP's processes.
  */
 
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -77,7 +80,7 @@ export function isFrameworkMissing(framework: Framework): boolean {
 /**
  * The command, as for `nemcon sidecar -- …`. Run it in a folder of its own. It prints its port once it listens.
  *
- * @param database the absolute path of a SQLite file, or a URL of PostgreSQL
+ * @param database the absolute path of a SQLite file, or a URL of PostgreSQL or MySQL
  */
 export function commandOf(framework: Framework, database: string, port = 0): CommandLine {
   return framework === "rails"

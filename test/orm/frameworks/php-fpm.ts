@@ -72,7 +72,7 @@ for (const file of ["other.db", "cache.db"]) writeFileSync(file, "", { flag: "a"
 rmSync(socketFile, { force: true });
 const settings = [
   `[global]\nerror_log = ${resolve("fpm.log")}\n[shop]\nlisten = ${socketFile}`,
-  `pm = static\npm.max_children = 16\nclear_env = no\ncatch_workers_output = yes`,
+  `pm = static\npm.max_children = ${process.env["WORKERS"] ?? 16}\nclear_env = no\ncatch_workers_output = yes`,
 ];
 writeFileSync("fpm.conf", settings.join("\n"));
 const program =

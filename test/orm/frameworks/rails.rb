@@ -99,11 +99,16 @@ end
 
 url = ARGV.fetch(0)
 own = url.start_with?("/") ? { "adapter" => "sqlite3", "database" => url, "timeout" => 200_000 } : { "url" => url }
+if url.start_with?("mysql:")
+  variables = { "transaction_isolation" => ENV["ISOLATION"]&.tr(" ", "-"), "sql_mode" => ENV["SQL_MODE"] }.compact
+  own = { "url" => url.sub("mysql", "mysql2")[/[^?]*/], "encoding" => "utf8mb4", "variables" => variables }
+  own.merge!(JSON.parse(ENV.fetch("CONNECTION", "{}")))
+end
 others = %w[other cache].to_h { [_1, { "adapter" => "sqlite3", "database" => "#{_1}.db", "timeout" => 200_000 }] }
 others["cache"] = own if ENV.key?("CACHE_DATABASE")
 others["replica"] = own.merge("replica" => true)
 FileUtils.mkdir_p("config")
-File.write("config/database.yml", { Rails.env.to_s => { "primary" => own.merge("pool" => 32), **others } }.to_json)
+File.write("config/database.yml", { Rails.env.to_s => { "primary" => { "pool" => 32, **own }, **others } }.to_json)
 Shop.initialize!
 ActionMailer::Base.add_delivery_method(:logged, LoggedMail)
 ActionMailer::Base.delivery_method = :logged
@@ -123,7 +128,7 @@ class StoredSession < ActiveRecord::Base
 end
 
 if ENV["SESSIONS"] == "database"
-  StoredSession.connection.execute("CREATE TABLE IF NOT EXISTS sessions (id text PRIMARY KEY, data text)")
+  StoredSession.connection.execute("CREATE TABLE IF NOT EXISTS sessions (id varchar(255) PRIMARY KEY, data text)")
 end
 
 class Current < ActiveSupport::CurrentAttributes
@@ -180,14 +185,19 @@ class Steps
 
   def dumped = db.pool.respond_to?(:lease_connection) ? db.pool : db
 
+  def mysql? = db.adapter_name == "Mysql2"
+
   def sql_state(error)
+    return error.cause.try(:sql_state)&.[](/\A(?!HY).*/) if defined?(Mysql2)
+
     [error, error.cause].grep(PG::Error).first&.result&.error_field(PG::PG_DIAG_SQLSTATE) if defined?(PG::Error)
   end
 
   def transaction(step, depth)
     isolation = step[/LEVEL (.*)/, 1]&.then { _1.downcase.tr(" ", "_").to_sym }
+    db.execute("SET TRANSACTION READ ONLY") if step.end_with?("READ ONLY") && mysql?
     db.transaction(requires_new: depth.positive?, isolation: isolation) do
-      db.execute("SET TRANSACTION READ ONLY") if step.end_with?("READ ONLY")
+      db.execute("SET TRANSACTION READ ONLY") if step.end_with?("READ ONLY") && !mysql?
       db.materialize_transactions
       @answers << {}
       raise ActiveRecord::Rollback unless run_all(depth + 1)&.end_with?("COMMIT")
@@ -213,8 +223,7 @@ class Steps
     when "READ" then Net::HTTP.get_response(URI(rest)) { break {} }
     when "CALL" then call("POST", *rest.split(" ", 2))
     when "PUT" then call("PUT", *rest.split(" ", 2))
-    when /\A[A-Z]+\z/ then effect(word, rest) || sql(db, step)
-    else effect(word, rest)
+    else effect(word, rest) || sql(db, step)
     end
   end
 

@@ -4,6 +4,7 @@ import { describe } from "vitest";
 import { describeParts, sharedPartsSite } from "../../../contract/parts.ts";
 import { testRaces } from "../../../contract/races.ts";
 import { describeContract, sharedStages } from "../../../contract/suite.ts";
+import { describeXa } from "../../../contract/xa.ts";
 import { FRAMEWORKS, isFrameworkMissing, startApplication } from "../../../orm/frameworks/launch.ts";
 import { shared } from "../../../orm/shared.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -28,3 +29,12 @@ describe.skipIf(frameworks.length === 0 || isMissing("postgres"))("on PostgreSQL
     testRaces(stage, name);
   });
 });
+
+for (const name of frameworks)
+  describeXa(
+    name,
+    name,
+    "repeatable read",
+    (url, level, _, sidecar) => startApplication(name, url, sidecar, { env: { ISOLATION: level } }),
+    { outbox: "outbox" },
+  );
