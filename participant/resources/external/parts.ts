@@ -12,6 +12,11 @@ export function transactionOf(id: string): TransactionId {
   return end === -1 ? id : id.slice(0, end);
 }
 
+/** @param id of a part */
+export function numberOf(id: string): number {
+  return Number(id.slice(id.indexOf("/") + 1));
+}
+
 /** @param id of a part or of a branch, or its name on a server */
 export function isPart(id: string): boolean {
   return id.includes("/");

@@ -4,6 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { numberOf, transactionOf } from "../external/parts.ts";
 import { ascii } from "./marks.ts";
 import { hex, xid } from "./own-branches.ts";
 
@@ -11,8 +12,6 @@ import { hex, xid } from "./own-branches.ts";
 export const PLACE = "CRC32(CONCAT(@@server_uuid, HEX(DATABASE())))";
 export const USER_NAME = "HEX(SUBSTRING_INDEX(USER(), '@', 1))";
 export const START = "XA START";
-/** A call then waits for the rows that another call of its transaction has written, and can't miss them. */
-export const SERIALIZABLE_START = `SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; ${START}`;
 
 export interface TicketSetting {
   /** The value of `PLACE` for the participant. */
@@ -41,6 +40,26 @@ export function fenceOf(name: string): string {
   return `'${createHash("sha1").update(name).digest("hex")}'`;
 }
 
+/**
+ * Starts a part at serializable if another ticket of its branch has been used. It then waits for the rows that the other call
+ * has written, and can't miss them. A ticket whose holder has worked through the coordinator has lost its row. The ticket that
+ * a proxy has exchanged for this one is still unused, so the part behind a proxy keeps its level.
+ *
+ * @param given how many tickets the branch has got so far
+ */
+export function startBesideOthers(owner: string, transaction: string, given: number): string {
+  // The digit 0 follows the slash in ASCII.
+  const all = `owner = '${owner}' AND id > ${ascii(`${transaction}/`)} AND id < ${ascii(`${transaction}0`)}`;
+  const isAlone = `SUM(state <> 'unused') = 1 AND COUNT(*) >= ${given}`;
+  return [
+    // A subquery of SET would lock the rows.
+    `SELECT IF(${isAlone}, @@transaction_isolation, 'SERIALIZABLE') FROM nemcon_tickets WHERE ${all} INTO @nemcon_level`,
+    // Without SESSION this holds for the next transaction only.
+    "SET @@transaction_isolation = @nemcon_level",
+    START,
+  ].join("; ");
+}
+
 export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTables }: TicketSetting): TicketScript {
   const [branch, fence] = [xid(partName(owner, id)), fenceOf(partName(owner, id))];
   const row = `owner = '${owner}' AND id = ${ascii(id)}`;
@@ -64,7 +83,7 @@ export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTabl
   const first = [
     // This commits alone, so the ticket stays used after a rollback. Only the session that has used it gets the fence.
     `UPDATE nemcon_tickets SET state = IF(GET_LOCK(${fence}, 0), 'joined', state) WHERE ${row} AND state = 'unused' AND ${PLACE} = ${place}`,
-    `${id.endsWith("/1") ? START : SERIALIZABLE_START} ${branch}`,
+    `${numberOf(id) === 1 ? START : startBesideOthers(owner, transactionOf(id), numberOf(id))} ${branch}`,
     `UPDATE nemcon_tickets SET state = 'committed' WHERE ${row} AND state = 'joined' AND ${hasFence}`,
     `INSERT INTO nemcon_marks VALUES ('${owner}', COALESCE(${refusal}, ${hex(id)}))`,
   ];

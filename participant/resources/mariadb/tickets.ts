@@ -5,7 +5,7 @@
 
 import { isMissingTable, Refusal } from "../../sql/refusal.ts";
 import type { PartState } from "../external/part-states.ts";
-import { partId, transactionOf } from "../external/parts.ts";
+import { numberOf, partId, transactionOf } from "../external/parts.ts";
 import {
   statement,
   type Finding,
@@ -21,8 +21,8 @@ import {
   partName,
   PLACE,
   scriptOf,
-  SERIALIZABLE_START,
   START,
+  startBesideOthers,
   USER_NAME,
   type TicketSetting,
 } from "./ticket-script.ts";
@@ -104,10 +104,14 @@ export class MysqlTickets implements ServerTickets {
       throw error;
     }
     // The first ticket may be used last.
-    const firsts = ids.filter((id) => id.endsWith("/2")).map((id) => partId(transactionOf(id), 1));
-    if (firsts.length === 0) return;
-    const raised = `REPLACE(own.first, '${START}', '${SERIALIZABLE_START}')`;
-    await run(statement(`UPDATE ${unlocked(this.among(firsts))} SET own.first = ${raised} WHERE own.state = 'unused'`));
+    const withSecond = ids.filter((id) => numberOf(id) === 2).map(transactionOf);
+    if (withSecond.length === 0) return;
+    const starts = withSecond.map(
+      (each) => `WHEN ${ascii(partId(each, 1))} THEN ${hex(startBesideOthers(owner, each, 2))}`,
+    );
+    const firsts = unlocked(this.among(withSecond.map((each) => partId(each, 1))));
+    const changed = `REPLACE(own.first, '${START}', CASE own.id ${starts.join(" ")} END)`;
+    await run(statement(`UPDATE ${firsts} SET own.first = ${changed} WHERE own.state = 'unused'`));
   }
 
   private async lookAgain(run: RunStatements): Promise<void> {

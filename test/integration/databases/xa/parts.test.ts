@@ -1,5 +1,6 @@
 /** The rules of parts on MySQL (protocols §A.24), with services that run the statements of their tickets' rows. */
 
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { Transaction } from "../../../../client/index.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -162,6 +163,39 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       detail: expect.stringContaining("own earlier call"),
     });
     expect(await free()).toBe("9,10");
+  });
+
+  test("a part keeps its level unless another ticket of its branch has been used, and only for itself", async () => {
+    const { client, name, holder, free } = await site("levels");
+    const db = await holder();
+    await db.sql("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
+    const LEVEL = `SELECT isolation_level FROM performance_schema.events_transactions_current
+      WHERE thread_id = PS_CURRENT_THREAD_ID()`;
+    const levels: string[] = [];
+    const call = (tx: Pick<Transaction, "on">) =>
+      tx.on(name).invite(async (ticket) => {
+        const { last } = await db.join(ticket);
+        levels.push(String(await db.sql(LEVEL)));
+        await db.run(last);
+      });
+    const byProxy = (tx: Transaction) => tx.on(name).invite((ticket) => client.join(ticket, call));
+    const byBranch = (tx: Transaction) =>
+      tx.on(name).invite((ticket) => client.join(ticket, (own) => own.on(name).sql(TAKE)));
+    for (const calls of [[call, call], [byProxy, byProxy], [byBranch, call], [call]]) {
+      const tx = await client.begin();
+      for (const each of calls) await each(tx);
+      expect((await tx.commit()).kind).toBe("committed");
+    }
+    const [own, raised] = ["READ COMMITTED", "SERIALIZABLE"];
+    expect([levels, await free()]).toEqual([[own, raised, own, raised, raised, own], "9,10"]);
+  });
+
+  test("the table that 0.24.0 has made serves", async () => {
+    const setUp = [readFileSync(new URL("../../../released/data/mysql-tickets/1.sql", import.meta.url), "utf8")];
+    const { client, name, holder, free } = await site("released", { setUp });
+    const db = await holder();
+    const outcome = await client.transact((tx) => tx.on(name).invite((ticket) => db.part(ticket, TAKE)));
+    expect([outcome.kind, await free()]).toEqual(["committed", "9,10"]);
   });
 
   test("a deadlock over two databases ends with one rerun", async () => {
