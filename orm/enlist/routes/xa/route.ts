@@ -39,6 +39,8 @@ export class XaRoute implements PartRoute {
   private readonly options: XaRouteOptions;
   private readonly unlockedReads = new UnlockedReads();
   private isReadOnly = false;
+  /** Whether the local transaction has set a savepoint, which must not outlast it. */
+  private hasSavepoint = false;
   private hasSnapshot = false;
   /** Whether the request would have a newer snapshot without a ticket, since the transaction that took it has ended. */
   private isSnapshotOld = false;
@@ -69,6 +71,7 @@ export class XaRoute implements PartRoute {
   within(statement: DriverStatement): Promise<unknown> {
     if (this.isReadOnly && (statement.facts.writes.length > 0 || statement.facts.verb === "CALL"))
       return Promise.reject(this.options.scope.refuse("A READ ONLY transaction writes."));
+    this.hasSavepoint ||= statement.facts.savepoint !== null;
     return this.send(statement as XaStatement);
   }
 
@@ -80,9 +83,11 @@ export class XaRoute implements PartRoute {
     return { result };
   }
 
+  /** The next local transaction replaces the savepoint. */
   async commit(): Promise<boolean> {
+    const { hasSavepoint } = this;
     this.endLocal();
-    await this.control(`RELEASE ${LOCAL}`);
+    if (hasSavepoint) await this.control(`RELEASE ${LOCAL}`);
     return true;
   }
 
@@ -93,6 +98,7 @@ export class XaRoute implements PartRoute {
 
   private endLocal(): void {
     this.isReadOnly = false;
+    this.hasSavepoint = false;
     this.isSnapshotOld = this.hasSnapshot;
   }
 
