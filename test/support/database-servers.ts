@@ -190,6 +190,8 @@ async function mariadb(
       ? run(program, [...optionsFor(kind, directory), "--initialize-insecure"])
       : run("mariadb-install-db", [...common, ...installing]),
   );
+  // A replica needs another identity than its source, and both are copies of one folder.
+  rmSync(join(directory, "auto.cnf"), { force: true });
   let child: ChildProcess | null = null;
   const sql: DatabaseServer["sql"] = async (database, ...statements) => {
     const connection = await createConnection({

@@ -24,9 +24,11 @@ export const RECIPES = [
   "laravel-postgres",
 ] as const;
 export const NAMES = [...RECIPES, "django", "node"] as const;
-export type Name = (typeof NAMES)[number];
+export type Name = (typeof NAMES)[number] | "spring-mysql";
 
 const TABLES = "CREATE TABLE orders (name text)";
+/** Both the service and its participant have this user, who gets no connection without TLS. */
+const MYSQL_USER = ["CREATE USER app REQUIRE SSL", "GRANT ALL ON *.* TO app"];
 const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
 
 export class Services {
@@ -34,6 +36,7 @@ export class Services {
   readonly sidecars = new Map<Name, Sidecar>();
   readonly workers = new Map<Name, Workers>();
   postgres!: DatabaseServer;
+  mysql: DatabaseServer | null = null;
   private readonly names: readonly Name[];
   private places!: Record<Name, Place>;
   private readonly ports: WorkerPorts[] = [];
@@ -48,6 +51,8 @@ export class Services {
   async start(): Promise<void> {
     const starting = [placesFor(this.names), startServer("postgres"), this.group.start()] as const;
     [this.places, this.postgres] = await Promise.all(starting);
+    if (this.names.includes("spring-mysql")) this.mysql = await startServer("mysql");
+    await this.mysql?.sql("", ...MYSQL_USER);
     await Promise.all(this.names.map((name) => this.add(name)));
     await this.group.serveDatabases(this.postgres);
     await Promise.all(this.group.all.map((sidecar) => sidecar.start()));
@@ -74,7 +79,7 @@ export class Services {
   /** The names of its committed orders. */
   async orders(name: Name): Promise<string[]> {
     const sql = "SELECT name FROM orders";
-    if (!name.endsWith("sqlite")) return (await this.postgres.sql(this.databaseName(name), sql)).flat();
+    if (!name.endsWith("sqlite")) return (await this.serverOf(name).sql(this.databaseName(name), sql)).flat();
     const database = new Database(this.databaseOf(name), { readonly: true });
     const all = database.prepare<[], string>(sql).pluck().all();
     database.close();
@@ -96,14 +101,19 @@ export class Services {
   async close(): Promise<void> {
     (await this.nginx)?.kill("SIGKILL");
     await Promise.all([...this.workers.values()].map((each) => each.kill()));
-    await Promise.all([this.group.close(), this.postgres.close()]);
+    await Promise.all([this.group.close(), this.postgres.close(), this.mysql?.close()]);
   }
 
   private folderOf(name: Name): string {
     return join(this.group.directory, `${name}-application`);
   }
 
+  private serverOf(name: Name): DatabaseServer {
+    return name === "spring-mysql" ? this.mysql! : this.postgres;
+  }
+
   private databaseOf(name: Name): string {
+    if (name === "spring-mysql") return `${this.mysql!.urlOf(this.databaseName(name), "app")}?sslMode=REQUIRED`;
     return name.endsWith("sqlite")
       ? join(this.folderOf(name), "orders.db")
       : this.postgres.urlOf(this.databaseName(name));
@@ -113,7 +123,7 @@ export class Services {
     const database = this.databaseOf(name);
     mkdirSync(this.folderOf(name));
     if (name.endsWith("sqlite")) new Database(database).exec(TABLES).close();
-    else await this.postgres.create(this.databaseName(name), TABLES);
+    else await this.serverOf(name).create(this.databaseName(name), TABLES);
     const others = this.names.filter((other) => other !== name);
     const callees = Object.fromEntries(others.map((other) => [other, this.portOf(other)]));
     // The enlisted service's sidecar only serves its database.
@@ -147,7 +157,7 @@ export class Services {
   private async programOf(name: Name): Promise<CommandLine> {
     const folder = this.folderOf(name);
     if (name === "go") return buildGo(folder);
-    if (name === "spring") return buildSpring(folder);
+    if (name.startsWith("spring")) return buildSpring(folder);
     if (name === "django") return [...(await pythonOrms()), "-B", pathOf("services/steps.py")];
     return [process.execPath, pathOf("services/enlisted.ts")];
   }

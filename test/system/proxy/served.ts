@@ -1,4 +1,7 @@
-/** The production set-up: two processes of `nemcon serve` with TLS and shared journals, and sidecars without a database. */
+/**
+ * The production set-up: two processes of `nemcon serve` with TLS and shared journals, and sidecars without a database.
+ * Only an SQLite file is served by its sidecar.
+ */
 
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -11,6 +14,7 @@ import { Sidecars, type Place } from "./sidecars.ts";
 export class ServedSidecars extends Sidecars {
   readonly servers: Server[] = [];
   private readonly databases = new Map<string, string>();
+  private readonly withFile: string[] = [];
   private addresses: readonly string[] = [];
 
   override async start(): Promise<void> {
@@ -21,9 +25,12 @@ export class ServedSidecars extends Sidecars {
     const names = [...this.databases.keys()].join();
     const certificates = ["certificates", "--directory", this.fileOf(""), "--serve", names, "--hosts", "127.0.0.1"];
     execFileSync(process.execPath, [main, ...certificates, "--callers", names.replaceAll(/[^,]+/g, "app-$&")]);
+    for (const name of this.withFile)
+      execFileSync(process.execPath, [main, ...certificates.slice(0, 3), "--participants", `${name}@127.0.0.1`]);
     await postgres.create("journal");
     const served = [...this.databases].map(([name, database]) => `${name}=${database}`);
     const args = ["serve", ...served, "--journal", postgres.urlOf("journal"), "--tls", this.fileOf("")];
+    if (served.some((each) => each.includes("=mysql:"))) args.push("--parts", "allowed");
     for (const address of this.addresses) {
       const server = new Server(address, address, [
         ...args,
@@ -48,10 +55,18 @@ export class ServedSidecars extends Sidecars {
   }
 
   protected override clusterFlags(name: string, database: string): string[] {
-    this.databases.set(name, database);
-    const files = { authority: "authority.pem", certificate: `app-${name}.pem`, key: `app-${name}.key` };
+    const isFile = !database.includes("://");
+    if (isFile) this.withFile.push(name);
+    else this.databases.set(name, database);
+    const holder = isFile ? name : `app-${name}`;
+    const files = { authority: "authority.pem", certificate: `${holder}.pem`, key: `${holder}.key` };
     const tls = Object.entries(files).flatMap(([kind, file]) => [`--tls-${kind}`, this.fileOf(file)]);
-    return ["--coordinators", this.addresses.join(), ...tls];
+    return [
+      "--coordinators",
+      this.addresses.join(),
+      ...tls,
+      ...(isFile ? ["--database", database, "--parts", "allowed"] : []),
+    ];
   }
 
   private fileOf(name: string): string {
