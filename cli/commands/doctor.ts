@@ -60,11 +60,12 @@ async function examine(options: Options, shell: Shell): Promise<void> {
 }
 
 async function checkGivenDatabase(database: string, options: Options): Promise<readonly Check[]> {
-  const { outbox = process.env["NEMCON_OUTBOX"] } = options;
-  if (isUrl(database)) return checkParticipant(configFor(database, outbox));
+  const { outbox = process.env["NEMCON_OUTBOX"], parts } = options;
+  if (isUrl(database))
+    return checkParticipant(configFor(database, { ...(outbox && { outbox }), ...(parts && { parts }) }));
   return [
     ...(await checkDatabase(database, options)),
-    ...(outbox ? await checkOutbox(configFor(database, outbox)) : []),
+    ...(outbox ? await checkOutbox(configFor(database, { outbox })) : []),
   ];
 }
 
@@ -119,7 +120,12 @@ export function define(command: Command, shell: Shell): void {
       new Option("--recursive-triggers <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]),
     )
     .addOption(new Option("--foreign-keys <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]))
-    .addOption(new Option("--parts <setting>", "for SQLite files: as for nemcon serve").choices(["refused", "allowed"]))
+    .addOption(
+      new Option("--parts <setting>", "for SQLite files and MySQL: as for nemcon serve").choices([
+        "refused",
+        "allowed",
+      ]),
+    )
     .option("--outbox <table>", "with --database or NAME=DATABASE: check this outbox table")
     .option("--config <file>", "check a configuration file and the files that it names; needs --role, or --machine")
     .addOption(new Option("--role <role>", "the role of the server that --config belongs to").choices(roles))

@@ -5,9 +5,9 @@ import { loadConfig, type Configs, type ParticipantConfig, type Role } from "../
 import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 
-/** That of a participant of which nothing is said but its database. @throws NemconError CONFIG_INVALID */
-export function configFor(database: string, outbox?: string): ParticipantConfig {
-  const flags = { node: "participant", database, coordinators: "127.0.0.1:7410", ...(outbox && { outbox }) };
+/** That of a participant of which nothing is said but its database and these keys. @throws NemconError CONFIG_INVALID */
+export function configFor(database: string, keys: Readonly<Record<string, string>> = {}): ParticipantConfig {
+  const flags = { node: "participant", database, coordinators: "127.0.0.1:7410", ...keys };
   return loadConfig("participant", { file: null, environment: process.env, flags });
 }
 

@@ -26,6 +26,18 @@ export async function lockWaitsIn(run: RunStatements, isMysql: boolean, hasParts
   }));
 }
 
+/** The locks of a branch's parts on the service's tables, in words. @param name the branch's */
+export async function locksOfParts(run: RunStatements, name: string): Promise<string[]> {
+  const parts = [...(await partsByNumber(run))].filter(([, part]) => part.startsWith(`${name}/`));
+  if (parts.length === 0) return [];
+  const { rows } = await run(
+    statement(`SELECT DISTINCT CONCAT(lock_mode, ' lock on ', object_name) FROM performance_schema.data_locks
+      WHERE lock_type = 'TABLE' AND lock_status = 'GRANTED' AND object_name NOT IN ('nemcon_marks', 'nemcon_tickets')
+      AND engine_transaction_id IN (${parts.map(([number]) => number).join()}) ORDER BY 1`),
+  );
+  return rows.flat().map(String);
+}
+
 async function partsByNumber(run: RunStatements): Promise<Map<string, string>> {
   const parts = new Map<string, string>();
   for (const [number, key] of (await run(statement(LOCKED_TICKETS))).rows) {

@@ -15,7 +15,7 @@ import { readAddress } from "./address.ts";
 import { MariadbConvoys } from "./convoys.ts";
 import { guardOf } from "./guard.ts";
 import { findingsIn, rightsOf, TABLES, takeoverRightsOf, variablesOf } from "./inspect.ts";
-import { lockWaitsIn } from "./lock-waits.ts";
+import { locksOfParts, lockWaitsIn } from "./lock-waits.ts";
 import { deletionOf } from "./marks.ts";
 import { hex, OwnBranches, preparedNames, sessionLock, sessionsOf, xid } from "./own-branches.ts";
 import { BinaryLogGaps } from "./replay-gaps.ts";
@@ -76,7 +76,10 @@ export function mariadbServer(options: SqlServerOptions): SqlServer {
   const tickets = new MysqlTickets(options, () => latest.isMysql);
   return {
     tickets,
-    reports: mariadbReports,
+    reports: {
+      ...mariadbReports,
+      partLocks: async (run, name) => (tickets.canBeJoined ? locksOfParts(run, name) : []),
+    },
     pinsBranches: true,
     // MySQL keeps the metadata locks of a prepared branch without its session.
     get mayChangeSchema() {
@@ -128,7 +131,7 @@ export function mariadbServer(options: SqlServerOptions): SqlServer {
       return rows.map(([id]) => Number(id));
     },
     prepared: async (run) => branches.among(run, await preparedNames(run)),
-    lockWaits: (run) => lockWaitsIn(run, latest.isMysql, tickets.canBeJoined),
+    lockWaits: (run) => lockWaitsIn(tickets.withLatestRights(run), latest.isMysql, tickets.canBeJoined),
     cancel: (session) => [statement(`KILL QUERY ${session}`)],
     terminate: (session) => [statement(`KILL CONNECTION ${session}`)],
     // The session is reset after the branch, which restores its level.
@@ -155,6 +158,7 @@ export function mariadbServer(options: SqlServerOptions): SqlServer {
       if (!isPinned && decision === "commit" && !latest.isMysql) await checkNoOnlineBuild(run);
       try {
         await run(statement(`XA ${decision === "commit" ? "COMMIT" : "ROLLBACK"} ${xid(name)}`));
+        if (decision === "abort" && isPart(name)) await tickets.noteRollback(run, name);
         return true;
       } catch (error) {
         // XAER_NOTA and XA_RB…

@@ -17,13 +17,18 @@ const USES = [
   "UPDATE nemcon_tickets SET first = last WHERE FALSE",
   "DELETE FROM nemcon_tickets WHERE FALSE",
 ];
+/** A session without a role gets a grant of PROCESS only at its login, or when it sets its roles. Others get it at once. */
+export const RENEW_RIGHTS = [
+  "SET @nemcon = IF(CURRENT_ROLE() = 'NONE', 'SET ROLE NONE', 'DO 0')",
+  "PREPARE nemcon FROM @nemcon",
+  "EXECUTE nemcon",
+].map((text) => statement(text));
 const ON_MARIADB =
   "MariaDB can confirm the commit of a part and not carry it out. Use MySQL or PostgreSQL, or let the services work through the coordinator, as enlist in Node and nemcon.join in Python do (docs/use/databases.md#parts-on-mysql).";
 
 export interface TicketNeeds {
   readonly finding: Finding;
   readonly hasTable: boolean;
-  readonly mayCancelOthers: boolean;
 }
 
 /** Changes nothing. */
@@ -33,6 +38,7 @@ export async function ticketNeedsOf(run: RunStatements, isMysql: boolean): Promi
     await run(statement("SELECT CURRENT_USER(), DATABASE(), @@global.xa_detach_on_prepare, @@performance_schema"))
   ).rows;
   const user = String(account).replace(/^(.*)@(.*)$/, "'$1'@'$2'");
+  const schema = `\`${String(database).replaceAll("`", "``")}\``;
   const hasTable = (await run(statement("SHOW TABLES LIKE 'nemcon\\_tickets'"))).rows.length > 0;
   // To prepare a statement checks its rights. PREPARE of a CREATE TABLE creates nothing.
   const uses = (hasTable ? USES : [TICKETS_TABLE]).map((text) => `PREPARE nemcon FROM '${text.replaceAll("'", "''")}'`);
@@ -40,7 +46,7 @@ export async function ticketNeedsOf(run: RunStatements, isMysql: boolean): Promi
     ...(Number(detaches) === 1 ? [] : ["SET PERSIST xa_detach_on_prepare = ON"]),
     ...((await succeeds(run, uses))
       ? []
-      : [TICKETS_TABLE, `GRANT SELECT, INSERT, UPDATE, DELETE ON \`${String(database)}\`.nemcon_tickets TO ${user}`]),
+      : [TICKETS_TABLE, `GRANT SELECT, INSERT, UPDATE, DELETE ON ${schema}.nemcon_tickets TO ${user}`]),
     ...((await succeeds(run, [lockWaitsOf(true), LOCKED_TICKETS, "SELECT count(*) FROM information_schema.innodb_trx"]))
       ? []
       : [
@@ -54,19 +60,25 @@ export async function ticketNeedsOf(run: RunStatements, isMysql: boolean): Promi
     );
   if (Number(hasLockTables) !== 1)
     return unmet("The server does not tell who waits for a part's locks. Start it with performance_schema = ON.");
+  const forOthers = [
+    `GRANT SELECT, UPDATE (state) ON ${schema}.nemcon_tickets TO USER`,
+    `GRANT INSERT ON ${schema}.nemcon_marks TO USER`,
+    ...((await mayCancelOthers(run)) ? [] : [`GRANT CONNECTION_ADMIN ON *.* TO ${user}`]),
+  ];
+  const when = hasTable ? "" : " after the participant's start";
+  const detail = `services join by XA as ${user}. For a service with another user, run${when}: ${forOthers.join("; ")};`;
+  return { finding: { name: "tickets", verdict: "ok", detail }, hasTable };
+}
+
+/** Whether this session may cancel the statements of other users. */
+export async function mayCancelOthers(run: RunStatements): Promise<boolean> {
   const grants = (await run(statement("SHOW GRANTS"))).rows.flat().map(String);
-  const mayCancelOthers = grants.some((grant) => /\b(ALL PRIVILEGES|SUPER|CONNECTION_ADMIN)\b.* ON \*\.\*/.test(grant));
-  const who = mayCancelOthers ? "as any user" : `as the user of ${user}, which lacks CONNECTION_ADMIN`;
-  return {
-    finding: { name: "tickets", verdict: "ok", detail: `services join by XA, ${who}` },
-    hasTable,
-    mayCancelOthers,
-  };
+  return grants.some((grant) => /\b(ALL PRIVILEGES|SUPER|CONNECTION_ADMIN)\b.* ON \*\.\*/.test(grant));
 }
 
 function unmet(why: string): TicketNeeds {
   const detail = `No service can join on its own connection. ${why}`;
-  return { finding: { name: "tickets", verdict: "warning", detail }, hasTable: false, mayCancelOthers: false };
+  return { finding: { name: "tickets", verdict: "warning", detail }, hasTable: false };
 }
 
 async function succeeds(run: RunStatements, texts: readonly string[]): Promise<boolean> {

@@ -7,6 +7,7 @@ import { isMissingTable, Refusal } from "../../sql/refusal.ts";
 import type { PartState } from "../external/part-states.ts";
 import { numberOf, partId, transactionOf } from "../external/parts.ts";
 import {
+  ServerRefusal,
   statement,
   type Finding,
   type RunStatements,
@@ -15,7 +16,7 @@ import {
 } from "../sql-common/server.ts";
 import { ascii, deletionOf, type RowKey } from "./marks.ts";
 import { hex, preparedNames } from "./own-branches.ts";
-import { ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
+import { mayCancelOthers, RENEW_RIGHTS, ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
 import {
   fenceOf,
   partName,
@@ -32,7 +33,11 @@ const LOOK_AGAIN_MS = 2_000;
 /** A row stays at least so long after its decision, since services learn the outcome from it. */
 const KEEP_MS = 60_000;
 const ROWS_AT_ONCE = 500;
+/** The errors of a missing right on a table, and of a missing table. */
+const UNUSABLE_TABLE: ReadonlySet<unknown> = new Set([1142, 1146]);
 const IS_OPEN = "state IN ('unused', 'joined')";
+/** After the server's restart, InnoDB lists a prepared part's lock on its ticket only once somebody has asked for that row. */
+const REVEAL_HOLDERS = "SELECT id FROM nemcon_tickets WHERE state = 'joined' FOR SHARE SKIP LOCKED";
 const UNSAFE_TABLES = "FROM information_schema.tables WHERE engine <> 'InnoDB' AND table_schema";
 const SYSTEM_SCHEMAS = "'mysql', 'sys', 'information_schema', 'performance_schema'";
 
@@ -42,6 +47,8 @@ export class MysqlTickets implements ServerTickets {
   private readonly isMysql: () => boolean;
   /** null: no service can join. */
   private setting: TicketSetting | null = null;
+  /** Whether a session may be older than a grant that parts need. */
+  private hasLackedRights = false;
   /** Those of this database. */
   private unsafeTables: readonly string[] = [];
   private lookedMs = Number.NEGATIVE_INFINITY;
@@ -59,6 +66,11 @@ export class MysqlTickets implements ServerTickets {
     return this.setting !== null;
   }
 
+  /** For statements that need the right PROCESS. */
+  withLatestRights(run: RunStatements): RunStatements {
+    return this.hasLackedRights ? (...statements) => run(...RENEW_RIGHTS, ...statements) : run;
+  }
+
   /** Any user may end a prepared transaction. */
   otherRole(): Promise<null> {
     return Promise.resolve(null);
@@ -71,23 +83,43 @@ export class MysqlTickets implements ServerTickets {
   /** Creates the table if it is missing, or warns of what keeps services from joining. */
   async setUp(run: RunStatements): Promise<void> {
     if (!this.areOffered) return;
-    const { finding, hasTable, mayCancelOthers } = await ticketNeedsOf(run, this.isMysql());
+    const { finding, hasTable } = await ticketNeedsOf(this.withLatestRights(run), this.isMysql());
     if (finding.verdict !== "ok") {
-      [this.setting, this.lookedMs] = [null, performance.now()];
+      [this.setting, this.lookedMs, this.hasLackedRights] = [null, performance.now(), this.isMysql()];
       return this.options.warn(finding.detail);
     }
-    if (!hasTable) await run(statement(TICKETS_TABLE));
+    if (!hasTable) {
+      await run(statement(TICKETS_TABLE));
+      // The right to create the table does not include its use.
+      return this.setUp(run);
+    }
+    await run(statement(REVEAL_HOLDERS));
     const elsewhere = `EXISTS (SELECT 1 ${UNSAFE_TABLES} NOT IN (DATABASE(), ${SYSTEM_SCHEMAS}))`;
     const [[place, user, hasUnsafe] = []] = (await run(statement(`SELECT ${PLACE}, ${USER_NAME}, ${elsewhere}`))).rows;
     this.setting = {
       place: String(place),
-      user: mayCancelOthers ? null : String(user),
+      user: (await mayCancelOthers(run)) ? null : String(user),
       hasUnsafeTables: Number(hasUnsafe) === 1,
     };
     this.lookedMs = Number.NEGATIVE_INFINITY;
   }
 
   async give(run: RunStatements, ids: readonly string[], hashes: readonly string[]): Promise<"declined" | void> {
+    try {
+      return await this.insert(run, ids, hashes);
+    } catch (error) {
+      if (!(error instanceof ServerRefusal && UNUSABLE_TABLE.has(error.errorNumber))) throw error;
+      // The table is made again, or the holders work through the coordinator.
+      [this.setting, this.lookedMs] = [null, Number.NEGATIVE_INFINITY];
+      return this.insert(run, ids, hashes);
+    }
+  }
+
+  private async insert(
+    run: RunStatements,
+    ids: readonly string[],
+    hashes: readonly string[],
+  ): Promise<"declined" | void> {
     if (performance.now() - this.lookedMs > LOOK_AGAIN_MS) await this.lookAgain(run);
     const { setting, unsafeTables } = this;
     if (setting === null) return "declined";
@@ -97,12 +129,7 @@ export class MysqlTickets implements ServerTickets {
       const { first, last, abandon, outcome } = scriptOf(owner, id, { ...setting, hasUnsafeTables });
       return `(${[owner, id, hashes[at] ?? "", "unused", first, last, abandon, outcome, unsafeTables.join("\n")].map(hex).join()})`;
     });
-    try {
-      await run(statement(`INSERT INTO nemcon_tickets VALUES ${rows.join()}`));
-    } catch (error) {
-      if (isMissingTable(error)) [this.setting, this.lookedMs] = [null, Number.NEGATIVE_INFINITY];
-      throw error;
-    }
+    await run(statement(`INSERT INTO nemcon_tickets VALUES ${rows.join()}`));
     // The first ticket may be used last.
     const withSecond = ids.filter((id) => numberOf(id) === 2).map(transactionOf);
     if (withSecond.length === 0) return;
@@ -116,6 +143,7 @@ export class MysqlTickets implements ServerTickets {
 
   private async lookAgain(run: RunStatements): Promise<void> {
     if (this.setting === null) await this.setUp(run);
+    else if (this.setting.user !== null && (await mayCancelOthers(run))) await this.setUp(run);
     if (this.setting === null) return;
     const { rows } = await run(statement(`SELECT LOWER(table_name) ${UNSAFE_TABLES} = DATABASE()`));
     [this.unsafeTables, this.lookedMs] = [rows.flat().map(String), performance.now()];
@@ -163,7 +191,8 @@ export class MysqlTickets implements ServerTickets {
       AND info NOT LIKE 'XA %' AND info NOT LIKE 'DO RELEASE%')`;
     try {
       if ((await abortUnlocked(run, this.among([id]))) > 0) return "withdrawn";
-      const { rows } = await run(statement(`SELECT state, ${isAtWork} FROM nemcon_tickets WHERE ${this.among([id])}`));
+      const question = statement(`SELECT state, ${isAtWork} FROM nemcon_tickets WHERE ${this.among([id])}`);
+      const { rows } = await this.withLatestRights(run)(question);
       const [[state = "committed", isRunning] = []] = rows;
       if (state === "committed") return "gone";
       if (state === "aborted") return "withdrawn";
@@ -174,6 +203,13 @@ export class MysqlTickets implements ServerTickets {
       if (isMissingTable(error)) return "gone";
       throw error;
     }
+  }
+
+  /** A part of an earlier journal has no branch that withdraws its ticket, and its service waits for the outcome. */
+  async noteRollback(run: RunStatements, name: string): Promise<void> {
+    const [, owner = "", id = ""] = name.split(":");
+    if (this.setting === null || owner === this.options.owner) return;
+    await abortUnlocked(run, `owner = ${ascii(owner)} AND id = ${ascii(id)}`);
   }
 
   async ids(run: RunStatements): Promise<string[] | null> {

@@ -187,7 +187,8 @@ export class SqlDatabase implements ExternalDatabase<DatabaseCall> {
       nameless: prepared.includes(name) ? prepared.length : null,
     });
     const isThere = session !== null || !server.pinsBranches || prepared.includes(name);
-    return { ...waiters, locks: (isThere ? await server.reports?.locks(run, name, session) : undefined) ?? [] };
+    const own = (isThere ? await server.reports?.locks(run, name, session) : undefined) ?? [];
+    return { ...waiters, locks: [...own, ...((await server.reports?.partLocks?.(run, name)) ?? [])] };
   }
 
   execute(call: DatabaseCall): Promise<ResourceResult> {
