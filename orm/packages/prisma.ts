@@ -8,8 +8,10 @@ import { memberAt, warnOfUntested } from "./members.ts";
 export const WITHOUT_EXTENSION =
   "Prisma is used without prismaExtension, so it could mix the statements of several requests. Use only the client that prisma.$extends(prismaExtension) returns.";
 
-/** For each request, whether any query that it sent during an operation of Prisma had that shape. */
-const recognised = new WeakMap<object, boolean>();
+type Adapter = "@prisma/adapter-pg" | "@prisma/adapter-mariadb";
+
+/** For each request that has sent a query during an operation of Prisma: its adapter; null: a query had that shape. */
+const unrecognised = new WeakMap<object, Adapter | null>();
 
 /** The adapter does not name itself in its queries. */
 export function isOfPrisma(config: string | object): boolean {
@@ -19,11 +21,12 @@ export function isOfPrisma(config: string | object): boolean {
   return /["'`]text["'`]\s*&&|["'`]text["'`]\s*===?\s*\w+\s*&&/.test(String(memberAt(config, "types.getTypeParser")));
 }
 
-export function noteQueryOfOperation(request: object, config: string | object): void {
-  if (recognised.get(request) !== true) recognised.set(request, isOfPrisma(config));
+export function noteQueryOfOperation(request: object, config: string | object, adapter: Adapter): void {
+  if (unrecognised.get(request) !== null) unrecognised.set(request, isOfPrisma(config) ? null : adapter);
 }
 
 /** To be called after an operation that has certainly sent a query. */
 export function checkRecognised(request: object): void {
-  if (recognised.get(request) === false) warnOfUntested("@prisma/adapter-pg", "a client without prismaExtension");
+  const adapter = unrecognised.get(request) ?? null;
+  if (adapter !== null) warnOfUntested(adapter, "a client without prismaExtension");
 }

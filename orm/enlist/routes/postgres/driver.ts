@@ -81,7 +81,7 @@ function standIn(loan: Loan): object {
     // An idle client would read them at once, so the caller may use its array again.
     const values = Array.isArray(given) ? [...given] : given;
     const statement = statementOf(client, config, values, scope?.isClosed === false && scope.prismaOperations === 0);
-    if (scope !== undefined && scope.prismaOperations > 0) noteQueryOfOperation(scope, config);
+    if (scope !== undefined && scope.prismaOperations > 0) noteQueryOfOperation(scope, config, "@prisma/adapter-pg");
     const result = loan.run(statement);
     if (statement.meaning === STREAMS) return (result.catch((error: unknown) => failStream(config, error)), config);
     const onDone = [third, second, propertyOf(config, "callback")].find((each) => typeof each === "function");

@@ -48,7 +48,7 @@ function standIn(loan: Loan): object {
   const send = (method: MariadbSender, config: string | object, values?: unknown): Promise<unknown> => {
     const statement = statementOf(method, config, values, dialects.get(real) ?? xaDriver.dialect);
     if (scope === undefined || scope.isClosed) return loan.run(statement);
-    if (scope.prismaOperations > 0) noteQueryOfOperation(scope, config);
+    if (scope.prismaOperations > 0) noteQueryOfOperation(scope, config, "@prisma/adapter-mariadb");
     const isData = statement.meaning.kind === "read" || statement.meaning.kind === "write";
     const lacksExtension = scope.prismaOperations === 0 && isData && isOfPrisma(config);
     return loan.run(

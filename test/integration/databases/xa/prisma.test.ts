@@ -52,7 +52,8 @@ interface ShopOptions {
   readonly flags?: Record<string, string>;
   readonly pool?: object;
   readonly adapter?: object;
-  readonly enlisting?: EnlistOptions;
+  /** Its options besides `client` and `participant`. Default: a callee, which has no options at all. */
+  readonly asCaller?: EnlistOptions;
 }
 
 /** Each shop's pool has one connection, unless the test says otherwise. */
@@ -65,7 +66,9 @@ function sharedShops(kind: "mysql" | "mariadb") {
     const address = { host: "127.0.0.1", port: server().port, user: "root", database, connectTimeout: 1e6 };
     const pool = need("mariadb").createPool({ ...address, connectionLimit: 1, acquireTimeout: 1e6, ...options.pool });
     onTestFinished(() => pool.end());
-    const service = patchingHttp(() => enlist(pool, { client, participant: name, ...options.enlisting }));
+    const service = patchingHttp(() =>
+      enlist(pool, options.asCaller && { client, participant: name, ...options.asCaller }),
+    );
     const adapter = new (need("@prisma/adapter-mariadb").PrismaMariaDb)(pool, options.adapter);
     const bare = new (need("./generated/client.ts").PrismaClient)({ adapter, transactionOptions: PATIENT });
     const calling = carelessCaller(client, name);
@@ -137,7 +140,10 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
 
   test.for(LEVELS)("at %s, a decrement waits for another part, and an overwrite runs again", async (level) => {
     const pool = { connectionLimit: 3, initSql: `SET SESSION TRANSACTION ISOLATION LEVEL ${level}` };
-    const { prisma, service, client, name, free } = await shop(level.replace(" ", "_").toLowerCase(), { pool });
+    const { prisma, service, client, name, free } = await shop(level.replace(" ", "_").toLowerCase(), {
+      pool,
+      asCaller: {},
+    });
     const runsBehindHolder = async (work: () => Promise<unknown>) => {
       const holder = await client.begin();
       await holder.on(name).invite((ticket) => service.join(ticket, () => take(prisma)));
@@ -160,8 +166,8 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     const stockUrl = await serveHttp((request, response) =>
       stock.service.middleware(request, response, () => take(stock.prisma).then(() => response.end())),
     );
-    const enlisting = { services: { [stockUrl]: "stock" }, idempotency: { user: () => "ann" } };
-    const { prisma, service, client, state } = await shop("orders", { enlisting, pool: { connectionLimit: 2 } });
+    const asCaller = { services: { [stockUrl]: "stock" }, idempotency: { user: () => "ann" } };
+    const { prisma, service, client, state } = await shop("orders", { asCaller, pool: { connectionLimit: 2 } });
     const url = await serveHttp((request, response) =>
       service.middleware(request, response, async () => {
         await prisma.$transaction(async (db: Untyped) => {
