@@ -5,8 +5,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
-
-	"nemcon.invalid/nemcon/internal/sqltext"
 )
 
 // A connection is what database/sql takes for a connection. It sends each statement to the part of its context, or over
@@ -75,7 +73,8 @@ func (c *connection) route(ctx context.Context, given statement, sendPlainly fun
 			return nil, err
 		}
 		return nil, sendPlainly(c.plain.real)
-	case scopeOf(ctx) == nil:
+	// GORM asks MySQL for its version when it connects. The answer is the same for every request.
+	case scopeOf(ctx) == nil && given.text != versionSQL:
 		return nil, refuseUnknownContext(ctx, given.text)
 	}
 	joined := partOf(ctx)
@@ -96,10 +95,23 @@ func (c *connection) admitPlainly(ctx context.Context, joined *part, text string
 	if joined == nil {
 		return nil
 	}
-	if err := joined.admitElsewhere(sqltext.Read(text)); err != errPartEnded {
+	if err := c.learnDialect(ctx); err != nil {
+		return err
+	}
+	if err := joined.admitElsewhere(c.db.dialect.Load().read(text)); err != errPartEnded {
 		return err
 	}
 	return joined.awaitCommit(ctx)
+}
+
+func (c *connection) learnDialect(ctx context.Context) error {
+	if c.db.dialect.Load() != nil {
+		return nil
+	}
+	return c.onRealConnection(ctx, func(real *sql.Conn) error {
+		_, err := c.db.dialectOn(ctx, real)
+		return err
+	})
 }
 
 func (c *connection) onRealConnection(ctx context.Context, use func(*sql.Conn) error) (err error) {
@@ -130,6 +142,11 @@ func (c *connection) BeginTx(ctx context.Context, given driver.TxOptions) (drive
 			return nil, err
 		}
 		if err := joined.awaitCommit(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if joined != nil {
+		if err := c.learnDialect(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -14,6 +14,9 @@ import (
 // secondConnectionTimeout ends the wait of a request that holds a connection of the pool, and needs another.
 const secondConnectionTimeout = 3 * time.Second
 
+// versionSQL works on all servers.
+const versionSQL = "SELECT VERSION()"
+
 // databases maps each result of Enlist to its *database.
 var databases sync.Map
 
@@ -27,6 +30,8 @@ type database struct {
 	// stalePlans counts the prepared statements that a change of the schema has made stale.
 	stalePlans atomic.Int32
 	isClosed   atomic.Bool
+	// dialect is nil until a request with a ticket has used the database.
+	dialect atomic.Pointer[dialect]
 }
 
 func databaseOf(enlisted *sql.DB) *database {
@@ -48,6 +53,18 @@ func (db *database) Close() error {
 	db.isClosed.Store(true)
 	databases.Delete(db.enlisted)
 	return db.pool.Close()
+}
+
+// dialectOn takes a connection that is outside of a transaction.
+func (db *database) dialectOn(ctx context.Context, real *sql.Conn) (*dialect, error) {
+	if known := db.dialect.Load(); known != nil {
+		return known, nil
+	}
+	found, err := askForDialect(ctx, real)
+	if err == nil {
+		db.dialect.Store(found)
+	}
+	return found, err
 }
 
 // moveLimitToPool follows a call of SetMaxOpenConns on the enlisted database, which is all that GORM hands out. As a

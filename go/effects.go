@@ -15,7 +15,10 @@ const (
 	longestPause  = 250 * time.Millisecond
 )
 
-var errAborted = errors.New("nemcon: the statement follows the response of a request whose transaction has aborted")
+var (
+	errAborted         = errors.New("nemcon: the statement follows the response of a request whose transaction has aborted")
+	errUnknownDecision = errors.New("nemcon: the database no longer knows the decision")
+)
 
 // An effect is work that follows the decision.
 type effect struct {
@@ -63,7 +66,8 @@ func (p *part) startEffects() {
 func (p *part) runEffects(effects []effect) {
 	<-p.askForDecision()
 	if p.decision.err != nil {
-		slog.Error("nemcon: work after a decision does not run, since the database was closed before that decision")
+		slog.Error("nemcon: work after a decision does not run, since that decision can't be learned",
+			"cause", p.decision.err)
 		return
 	}
 	for _, each := range effects {
@@ -102,7 +106,7 @@ func (p *part) askForDecision() <-chan struct{} {
 		go func() {
 			defer close(p.decision.known)
 			p.waitUntil(func() bool { return p.state == closed })
-			if p.session.mayBePrepared {
+			if p.mayBePrepared {
 				p.decision.hasCommitted, p.decision.err = p.pollDecision()
 			}
 		}()
@@ -119,7 +123,7 @@ func (p *part) pollDecision() (bool, error) {
 		switch {
 		case err == nil && status.Valid:
 			return status.Bool, nil
-		case err != nil && p.db.isClosed.Load():
+		case err == errUnknownDecision, err != nil && p.db.isClosed.Load():
 			return false, err
 		case err != nil && !hasLogged:
 			hasLogged = true

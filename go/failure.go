@@ -1,6 +1,11 @@
 package nemcon
 
-import "strings"
+import (
+	"context"
+	"database/sql/driver"
+	"errors"
+	"strings"
+)
 
 const longestFailureHeader = 300
 
@@ -24,6 +29,26 @@ func (f *Failure) Unwrap() error { return f.cause }
 
 func refusal(detail string) *Failure { return &Failure{Reason: "INVALID_REQUEST", Detail: detail} }
 
+func refusedTicket(detail string) *Failure { return &Failure{Reason: "TICKET_REFUSED", Detail: detail} }
+
+// failureOfConnection is for an error that the server has not reported. It takes the request's context.
+func failureOfConnection(ctx context.Context, err error) *Failure {
+	failure := &Failure{Reason: "RESOURCE_FAILED", Detail: "The request has no connection to its database.",
+		cause: withoutRetry(err)}
+	if ctx.Err() != nil {
+		failure.Reason, failure.Detail = "OPERATION_FAILED", "The request's context has ended, as when its caller disconnects."
+	}
+	return failure
+}
+
+// withoutRetry hides driver.ErrBadConn, for which database/sql would send the statement again.
+func withoutRetry(err error) error {
+	if errors.Is(err, driver.ErrBadConn) {
+		return errors.New("nemcon: the request has lost its connection: " + err.Error())
+	}
+	return err
+}
+
 func failureFromHeader(value string) *Failure {
 	reason, detail, _ := strings.Cut(value, " ")
 	return &Failure{Reason: reason, Detail: detail}
@@ -37,4 +62,14 @@ func (f *Failure) header() string {
 		return char
 	}, f.Reason+" "+f.Detail)
 	return printable[:min(len(printable), longestFailureHeader)]
+}
+
+// A lostUpdate is the guard's error. To the application it looks like a serialization failure.
+type lostUpdate struct{ table string }
+
+func (lostUpdate) SQLState() string { return "40001" }
+
+func (e lostUpdate) Error() string {
+	return "The request has read without a lock, and would overwrite a row of " + e.table +
+		" that an undecided transaction held."
 }

@@ -41,7 +41,8 @@ func (p *part) begin(ctx context.Context, options sql.TxOptions) (*localTransact
 		return nil, p.fail(failure)
 	}
 	local := &localTransaction{part: p, ctx: ctx, start: savepoint{name: "nemcon_transaction"}}
-	if err := p.check(p.session.set(p.ctx, &local.start, options.ReadOnly)); err != nil {
+	local.start.isReadOnly = options.ReadOnly
+	if err := p.check(p.session.set(p.ctx, &local.start)); err != nil {
 		return nil, err
 	}
 	p.update(func() {
@@ -60,7 +61,7 @@ func (l *localTransaction) run(ctx context.Context, given statement, facts sqlte
 	result, err := l.part.send(ctx, &l.start, given, facts, settings)
 	if err != nil {
 		l.part.update(func() {
-			l.isAborted = l.isAborted || sqlState(err) != ""
+			l.isAborted = l.isAborted || (sqlState(err) != "" && !l.part.session.undoesFailedStatements())
 			if err == ctx.Err() {
 				l.cancelled = err
 			}
@@ -75,7 +76,7 @@ func (l *localTransaction) run(ctx context.Context, given statement, facts sqlte
 	return result, nil
 }
 
-// Commit rolls back after an error, as the server's COMMIT does.
+// Commit rolls back in an aborted transaction, as PostgreSQL's COMMIT does.
 func (l *localTransaction) Commit() error {
 	p := l.part
 	if err := l.takeTurn(); err != nil {

@@ -1,4 +1,4 @@
-// Package nemcon lets the requests of a Go service join nemcon's transactions, on PostgreSQL.
+// Package nemcon lets the requests of a Go service join nemcon's transactions, on PostgreSQL or MySQL.
 //
 // It works below database/sql, so plain SQL, sqlx and GORM join alike. [Enlist] wraps a pool, and [Middleware] runs
 // each request that has a ticket in one database transaction, which commits or aborts with those of other services:
@@ -27,9 +27,9 @@ func WithoutGuard() Option {
 	return func(db *database) { db.hasGuard = false }
 }
 
-// Enlist returns a database that sends its statements over the connections of pool, whose driver is pgx's stdlib or
-// lib/pq. A statement or a transaction with the context of a request that has a ticket joins that ticket's transaction.
-// With the context of any other request, or of [Outside], it runs as it would on pool.
+// Enlist returns a database that sends its statements over the connections of pool, whose driver is pgx's stdlib,
+// lib/pq or go-sql-driver/mysql. A statement or a transaction with the context of a request that has a ticket joins
+// that ticket's transaction. With the context of any other request, or of [Outside], it runs as it would on pool.
 //
 // Any other context is refused, as in db.Exec and db.Begin. Such a statement may belong to any open request with a
 // ticket, so all of these abort too.

@@ -23,7 +23,9 @@ type part struct {
 	request context.Context
 	ctx     context.Context // It ends a moment after the request's context, or when the part is closed.
 	cancel  context.CancelFunc
-	session *postgresSession // Only the goroutine that has the turn may use it.
+	session session // Only the goroutine that has the turn may use it.
+	// mayBePrepared is also true if the answer to the prepare was lost.
+	mayBePrepared bool
 
 	closeOnce sync.Once
 	decision  decision
@@ -57,7 +59,7 @@ type outcome struct {
 }
 
 func join(ctx context.Context, db *database, ticket string) (*part, *Failure) {
-	session, failure := joinPostgres(ctx, db, ticket)
+	session, failure := openSession(ctx, db, ticket)
 	if failure != nil {
 		return nil, failure
 	}
@@ -131,7 +133,7 @@ func (p *part) check(err error) error {
 	if err == nil {
 		return nil
 	}
-	return p.fail(failureOf(p.ctx, err))
+	return p.fail(p.session.failureOf(p.ctx, err))
 }
 
 // setRollbackOnly returns false if it is too late.
@@ -179,8 +181,13 @@ func (p *part) finish(reportsSuccess bool) {
 	if !mayPrepare {
 		return
 	}
-	if err := p.session.prepare(p.request); err != nil {
-		p.update(func() { p.ending.failure = failureOf(p.request, err) })
+	// lib/pq sends a statement even if its context has ended.
+	if err = p.request.Err(); err == nil {
+		p.mayBePrepared = true
+		err = p.session.prepare(p.request)
+	}
+	if err != nil {
+		p.update(func() { p.ending.failure = p.session.failureOf(p.request, err) })
 	}
 }
 

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"database/sql/driver"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"nemcon.invalid/nemcon/internal/sqltext"
 )
@@ -25,58 +22,31 @@ const (
 	beginGuardSQL = "SAVEPOINT nemcon_guard; SELECT set_config('nemcon.lock_timeout', current_setting('lock_timeout'), " +
 		"true), set_config('lock_timeout', '1', true)"
 	endGuardSQL = "SELECT set_config('lock_timeout', current_setting('nemcon.lock_timeout'), true); RELEASE nemcon_guard"
-
-	rollbackTimeout = 5 * time.Second
 )
 
-// A postgresSession is a connection of the pool in a transaction that has joined.
+// A postgresSession runs a part as a transaction that it prepares.
 type postgresSession struct {
-	db         *database
-	connection *sql.Conn
+	*heldConnection
 	prepareSQL string
 	number     int64 // The server's number of the transaction.
 	isolation  string
-	// mayBePrepared is also true if the answer to PREPARE was lost.
-	mayBePrepared bool
-	// isSending stays true after a panic in a query, as of a driver.Valuer. Then database/sql never frees the
-	// connection, and to close it would block.
-	isSending bool
 }
 
-// A savepoint stands for a transaction of the application, and knows what would have ended with that.
-type savepoint struct {
-	name          string
-	outerSettings map[string]sql.NullString // The earlier values of its local settings.
-	hasCursors    bool
+func beginOnPostgres(ctx context.Context, held *heldConnection, _ string) (joiner, error) {
+	return &postgresSession{heldConnection: held}, held.exec(ctx, "BEGIN")
 }
 
-func joinPostgres(ctx context.Context, db *database, ticket string) (*postgresSession, *Failure) {
-	connection, err := db.borrow(ctx, func(real *sql.Conn) error {
-		_, err := real.ExecContext(ctx, "BEGIN")
-		if err != nil && ctx.Err() == nil {
-			// Nothing has happened yet, so another connection may try.
-			return errors.Join(driver.ErrBadConn, err)
-		}
-		return err
-	})
-	if connection == nil {
-		return nil, failureOf(ctx, err)
+func (s *postgresSession) join(ctx context.Context, ticket string) *Failure {
+	// The server would refuse bytes that are no text, and not the ticket.
+	ticket = strings.ToValidUTF8(ticket, "?")
+	if err := s.connection.QueryRowContext(ctx, joinSQL, ticket).Scan(&s.prepareSQL, &s.number, &s.isolation); err != nil {
+		return s.explainRefusedJoin(ctx, ticket, err)
 	}
-	s := &postgresSession{db: db, connection: connection}
-	if err == nil {
-		// The server would refuse bytes that are no text, and not the ticket.
-		ticket = strings.ToValidUTF8(ticket, "?")
-		err = connection.QueryRowContext(ctx, joinSQL, ticket).Scan(&s.prepareSQL, &s.number, &s.isolation)
-	}
-	if err != nil {
-		defer s.close(ctx)
-		return nil, s.explainRefusedJoin(ctx, ticket, err)
-	}
-	return s, nil
+	return nil
 }
 
 func (s *postgresSession) explainRefusedJoin(ctx context.Context, ticket string, err error) *Failure {
-	failure := failureOf(ctx, err)
+	failure := s.failureOf(ctx, err)
 	switch sqlState(err) {
 	case "3F000":
 		failure.Reason, failure.Detail = "TICKET_REFUSED", "No participant serves the database of the enlisted pool."
@@ -91,36 +61,17 @@ func (s *postgresSession) explainRefusedJoin(ctx context.Context, ticket string,
 	return failure
 }
 
-func (s *postgresSession) exec(ctx context.Context, text string, values ...any) error {
-	_, err := s.connection.ExecContext(ctx, text, values...)
-	return err
-}
-
-func (s *postgresSession) prepare(ctx context.Context) error {
-	// lib/pq sends a statement even if its context has ended.
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	s.mayBePrepared = true
-	return s.exec(ctx, s.prepareSQL)
-}
+func (s *postgresSession) prepare(ctx context.Context) error { return s.exec(ctx, s.prepareSQL) }
 
 // close ends the joined transaction, or the empty one that follows its PREPARE.
-func (s *postgresSession) close(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
-	defer cancel()
-	err := s.exec(ctx, "ROLLBACK")
-	if s.isSending {
-		return
-	}
-	if err != nil {
-		discard(s.connection)
-	}
-	_ = s.connection.Close()
-}
+func (s *postgresSession) close(ctx context.Context) { s.giveBack(ctx, "ROLLBACK") }
 
-func (s *postgresSession) set(ctx context.Context, point *savepoint, isReadOnly bool) error {
-	if isReadOnly {
+func (s *postgresSession) read(text string) sqltext.Facts { return sqltext.Read(text) }
+
+func (s *postgresSession) undoesFailedStatements() bool { return false }
+
+func (s *postgresSession) set(ctx context.Context, point *savepoint) error {
+	if point.isReadOnly {
 		return s.exec(ctx, "SAVEPOINT "+point.name+"; SET TRANSACTION READ ONLY")
 	}
 	return s.exec(ctx, "SAVEPOINT "+point.name)
@@ -169,27 +120,14 @@ func (s *postgresSession) rollBack(ctx context.Context, point *savepoint) error 
 // send indents the statement. pgx keeps prepared statements by their text, on each connection. After one has become
 // stale, the new text makes all connections prepare theirs again, so that a rerun succeeds on any of them.
 func (s *postgresSession) send(ctx context.Context, given statement, _ sqltext.Facts) (*answer, error) {
-	text := strings.Repeat(" ", int(s.db.stalePlans.Load())) + given.text
-	var (
-		result answer
-		err    error
-	)
-	if given.wantsRows {
-		hasPanicked := s.isSending
-		s.isSending = true
-		result.rows, err = holdRows(s.connection.QueryContext(ctx, text, given.values...))
-		s.isSending = hasPanicked
-	} else {
-		result.counts, err = countsOf(s.connection.ExecContext(ctx, text, given.values...))
-	}
+	given.text = strings.Repeat(" ", int(s.db.stalePlans.Load())) + given.text
+	result, err := s.run(ctx, given)
 	if isStalePlan(err) {
 		s.db.stalePlans.Add(1)
 	}
-	return &result, err
+	return result, err
 }
 
-// sendGuarded is for a statement that overwrites rows after a read without a lock. If another transaction holds such a
-// row, the value may stem from before that transaction's write.
 func (s *postgresSession) sendGuarded(ctx context.Context, given statement, facts sqltext.Facts) (*answer, error) {
 	if err := s.exec(ctx, beginGuardSQL); err != nil {
 		return nil, err
@@ -198,7 +136,7 @@ func (s *postgresSession) sendGuarded(ctx context.Context, given statement, fact
 	if err == nil {
 		return result, s.exec(ctx, endGuardSQL)
 	}
-	if sqlState(err) == "" && !isFatal(err) && ctx.Err() == nil {
+	if sqlState(err) == "" && !s.isFatal(err) && ctx.Err() == nil {
 		// The driver has refused the statement, so the transaction goes on.
 		return nil, cmp.Or(s.exec(ctx, endGuardSQL), err)
 	}
@@ -217,8 +155,6 @@ func (s *postgresSession) sendGuarded(ctx context.Context, given statement, fact
 	return nil, lostUpdate{facts.Overwrites[0]}
 }
 
-// hasCommitted asks the server for the decision, so a callee needs no coordinator, and the commit is visible by then.
-// The status is NULL while the transaction is undecided.
 func (s *postgresSession) hasCommitted(ctx context.Context) (status sql.NullBool, err error) {
 	const question = "SELECT CASE txid_status($1) WHEN 'in progress' THEN NULL WHEN 'committed' THEN true ELSE false END"
 	err = s.db.pool.QueryRowContext(ctx, question, s.number).Scan(&status)

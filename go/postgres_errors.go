@@ -17,16 +17,6 @@ type serverError interface {
 	SQLState() string
 }
 
-// A lostUpdate is the guard's error. To the application it looks like a serialization failure.
-type lostUpdate struct{ table string }
-
-func (lostUpdate) SQLState() string { return "40001" }
-
-func (e lostUpdate) Error() string {
-	return "The request has read without a lock, and would overwrite a row of " + e.table +
-		" that an undecided transaction held."
-}
-
 // sqlState returns "" for an error that is not from the server.
 func sqlState(err error) string {
 	var reported serverError
@@ -49,8 +39,7 @@ func serverField(err error, name string) string {
 	return fields.FieldByName(name).String()
 }
 
-// isFatal reports whether the error of an application's statement fails the part, even if the handler catches it.
-func isFatal(err error) bool {
+func (s *postgresSession) isFatal(err error) bool {
 	return isConflict(err) || isStalePlan(err) || isOutage(err) || needsOwnTransaction(err)
 }
 
@@ -71,22 +60,17 @@ func isOutage(err error) bool {
 		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
 }
 
-// withoutRetry hides driver.ErrBadConn, for which database/sql would send the statement again.
-func withoutRetry(err error) error {
-	if errors.Is(err, driver.ErrBadConn) {
-		return errors.New("nemcon: the request has lost its connection: " + err.Error())
-	}
-	return err
+func (s *postgresSession) failureOf(ctx context.Context, err error) *Failure {
+	return failureByState(ctx, err)
 }
 
-// failureOf is for a fatal error, or for any error of nemcon's own statements. It takes the request's context.
-func failureOf(ctx context.Context, err error) *Failure {
-	failure := &Failure{Reason: "OPERATION_FAILED", cause: withoutRetry(err)}
+// failureByState takes an error without the method SQLState for an outage.
+func failureByState(ctx context.Context, err error) *Failure {
+	failure := failureOfConnection(ctx, err)
 	state, message := sqlState(err), strings.TrimPrefix(serverField(err, "Message"), "nemcon: ")
 	var guarded lostUpdate
 	switch {
 	case ctx.Err() != nil:
-		failure.Detail = "The request's context has ended, as when its caller disconnects."
 	case errors.As(err, &guarded):
 		failure.Reason, failure.Detail = "CONFLICT", guarded.Error()
 	case isConflict(err):
@@ -94,7 +78,6 @@ func failureOf(ctx context.Context, err error) *Failure {
 	case isStalePlan(err):
 		failure.Reason, failure.Detail = "CONFLICT", "A table has changed since a statement was prepared."
 	case state == "" || isOutage(err):
-		failure.Reason, failure.Detail = "RESOURCE_FAILED", "The request has no connection to its database."
 	case state == "NC004":
 		failure.Reason, failure.Detail = "INVALID_REQUEST", message
 	case strings.HasPrefix(state, "NC"):
@@ -103,7 +86,7 @@ func failureOf(ctx context.Context, err error) *Failure {
 		// These messages name the statement, and have no data.
 		failure.Reason, failure.Detail = "INVALID_REQUEST", "PostgreSQL refuses this under a ticket ("+state+"): "+message
 	default:
-		failure.Detail = "The request failed with " + state + "."
+		failure.Reason, failure.Detail = "OPERATION_FAILED", "The request failed with "+state+"."
 	}
 	return failure
 }

@@ -33,8 +33,7 @@ func (s *postgresSession) admitIsolation(wanted sql.IsolationLevel) *Failure {
 		"Set default_transaction_isolation in the pool's address.", strings.ToLower(wanted.String()), s.isolation))
 }
 
-// admit refuses what can't wait for the decision. It returns the names of the statement's local settings.
-func (s *postgresSession) admit(facts sqltext.Facts, values []any, isInTransaction bool) ([]string, *Failure) {
+func (s *postgresSession) admit(facts sqltext.Facts, values []any, within *savepoint) ([]string, *Failure) {
 	calls := func(prefixes ...string) bool {
 		return slices.ContainsFunc(facts.Calls, func(name string) bool {
 			return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
@@ -43,9 +42,9 @@ func (s *postgresSession) admit(facts sqltext.Facts, values []any, isInTransacti
 	var detail string
 	switch {
 	case facts.Control != "":
-		detail = facts.Control + " can't be sent as text under a ticket. Use BeginTx, and the methods of its result."
-	case len(facts.Savepoints) > 0 && !isInTransaction:
-		detail = "A savepoint needs a local transaction. Send the statement on the result of BeginTx."
+		detail = controlAsText(facts.Control)
+	case len(facts.Savepoints) > 0 && within == nil:
+		detail = savepointAlone
 	case facts.Has("notify"), calls("pg_notify"):
 		detail = "PostgreSQL can't prepare a NOTIFY or pg_notify. Move it into nemcon.AfterCommit, or send a message."
 	case facts.Has("copy"):

@@ -17,6 +17,12 @@ const cancelGrace = time.Second
 const secondConnection = "A second connection has waited for a local transaction that stays idle. " +
 	"Run the statement on that transaction, or after it."
 
+const savepointAlone = "A savepoint needs a local transaction. Send the statement on the result of BeginTx."
+
+func controlAsText(verb string) string {
+	return verb + " can't be sent as text under a ticket. Use BeginTx, and the methods of its result."
+}
+
 // A statement is what the application sends at once.
 type statement struct {
 	text      string
@@ -41,18 +47,25 @@ func (a *answer) isEmpty() bool {
 
 // run sends a statement of the local transaction owner, or of none.
 func (p *part) run(ctx context.Context, owner *localTransaction, given statement) (*answer, error) {
-	facts := sqltext.Read(given.text)
+	facts := p.session.read(given.text)
 	mayGo := func(open *localTransaction) bool { return open == owner || (facts.IsQuery() && open.letsQueriesPass()) }
 	if err := p.takeTurn(ctx, mayGo, secondConnection); err != nil {
 		return nil, err
 	}
 	defer p.endTurn()
-	settings, failure := p.session.admit(facts, given.values, owner != nil)
+	var within *savepoint
+	if owner != nil {
+		within = &owner.start
+	}
+	settings, failure := p.session.admit(facts, given.values, within)
 	if failure != nil {
 		return nil, p.fail(failure)
 	}
 	if owner != nil {
 		return owner.run(ctx, given, facts, settings)
+	}
+	if p.session.undoesFailedStatements() {
+		return p.send(ctx, nil, given, facts, settings)
 	}
 	return p.runAlone(ctx, given, facts, settings)
 }
@@ -60,7 +73,7 @@ func (p *part) run(ctx context.Context, owner *localTransaction, given statement
 // runAlone gives a statement a savepoint of its own, so that its error undoes nothing else.
 func (p *part) runAlone(ctx context.Context, given statement, facts sqltext.Facts, settings []string) (*answer, error) {
 	alone := savepoint{name: "nemcon_statement"}
-	if err := p.check(p.session.set(p.ctx, &alone, false)); err != nil {
+	if err := p.check(p.session.set(p.ctx, &alone)); err != nil {
 		return nil, err
 	}
 	result, err := p.send(ctx, &alone, given, facts, settings)
@@ -73,7 +86,8 @@ func (p *part) runAlone(ctx context.Context, given statement, facts sqltext.Fact
 	return nil, err
 }
 
-// send runs a statement within a savepoint, and fails the part for the errors that a handler must not hide.
+// send runs a statement, and fails the part for the errors that a handler must not hide. Without a savepoint, a
+// statement that outlasts its context can't be undone, and so succeeds.
 func (p *part) send(ctx context.Context, within *savepoint, given statement, facts sqltext.Facts,
 	settings []string) (*answer, error) {
 	if err := p.check(p.session.remember(p.ctx, within, facts, settings)); err != nil {
@@ -89,14 +103,15 @@ func (p *part) send(ctx context.Context, within *savepoint, given statement, fac
 	switch {
 	case err != nil && running.Err() != nil && p.ctx.Err() == nil:
 		p.fail(&Failure{Reason: "OPERATION_FAILED", cause: err, Detail: "A statement went on after its context had " +
-			"ended, and to cancel it has closed the request's connection. Limit it by SET LOCAL statement_timeout."})
+			"ended, and to cancel it has closed the request's connection. Limit it by SET LOCAL statement_timeout, or on MySQL " +
+			"by max_execution_time and innodb_lock_wait_timeout."})
 		return nil, ctx.Err()
-	case err != nil && isFatal(err):
-		p.fail(failureOf(p.ctx, err))
+	case err != nil && p.session.isFatal(err):
+		p.fail(p.session.failureOf(p.ctx, err))
 		return nil, withoutRetry(err)
 	case err != nil:
 		return nil, err
-	case ctx.Err() != nil:
+	case ctx.Err() != nil && within != nil:
 		return nil, ctx.Err()
 	}
 	p.update(func() { p.noteTables(facts, within) })

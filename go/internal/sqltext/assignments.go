@@ -50,7 +50,8 @@ func isDataColumn(name string) bool {
 func computes(value tokens) bool {
 	for index, each := range value {
 		isCall := each.kind != symbol && value.at(index+1).isSymbol("(")
-		chooses := each.isWord("coalesce", "nullif", "cast", "when", "then", "else", "in", "and", "or", "values")
+		chooses := each.isWord("coalesce", "nullif", "if", "ifnull", "cast", "when", "then", "else", "in", "and", "or",
+			"values")
 		if each.isSymbol("+", "-", "*", "/", "%", "|", "&", "#", "^") || (isCall && !chooses) {
 			return true
 		}

@@ -1,4 +1,5 @@
-// Package sqltext reads what a text of PostgreSQL's SQL does. It does not look into views, functions or triggers.
+// Package sqltext reads what a text of SQL does, on PostgreSQL or MySQL. It does not look into views, functions or
+// triggers.
 package sqltext
 
 import "slices"
@@ -14,9 +15,15 @@ type Facts struct {
 	Control    string   // The verb of a statement that begins or ends a transaction, in upper case.
 	Savepoints []Savepoint
 	Settings   []Setting
+
+	// Only MySQL has these.
+	Probe      Probe // It is set if there are overwrites.
+	SharedRead SharedRead
+	// MayTakeSnapshot is also true for the server's own tables, and for a procedure.
+	MayTakeSnapshot bool
 }
 
-// Read returns the facts of any text, also of a malformed one.
+// Read returns the facts of any text for PostgreSQL, also of a malformed one.
 func Read(sql string) Facts {
 	var facts Facts
 	for _, statement := range lex(sql).statements() {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/go-sql-driver/mysql"
 	"nemcon.invalid/nemcon"
 )
 
@@ -108,15 +109,21 @@ type sender interface {
 	QueryContext(context.Context, string, ...any) (*sql.Rows, error)
 }
 
-func send(ctx context.Context, to sender, text string, answer *puppetAnswer) error {
+// send takes `SQL <- 1,2` for a statement with values.
+func send(ctx context.Context, to sender, line string, answer *puppetAnswer) error {
+	text, written, _ := strings.Cut(line, " <- ")
+	var values []any
+	for _, each := range strings.FieldsFunc(written, func(char rune) bool { return char == ',' }) {
+		values = append(values, must(strconv.Atoi(each)))
+	}
 	if !strings.HasPrefix(text, "SELECT") {
-		result, err := to.ExecContext(ctx, text)
+		result, err := to.ExecContext(ctx, text, values...)
 		if err == nil {
 			answer.Count, _ = result.RowsAffected()
 		}
 		return err
 	}
-	rows, err := to.QueryContext(ctx, text)
+	rows, err := to.QueryContext(ctx, text, values...)
 	if err != nil {
 		return err
 	}
@@ -139,6 +146,10 @@ func stateOf(err error) string {
 	var reported interface{ SQLState() string }
 	if errors.As(err, &reported) {
 		return reported.SQLState()
+	}
+	var ofMySQL *mysql.MySQLError
+	if errors.As(err, &ofMySQL) {
+		return string(ofMySQL.SQLState[:])
 	}
 	return "error"
 }

@@ -9,7 +9,7 @@ import { buildWithModule } from "../../proxy/services/go.ts";
 
 /** The names under which pgx and lib/pq register. */
 export const DRIVERS = ["pgx", "postgres"] as const;
-type Driver = (typeof DRIVERS)[number] | "pgxpool";
+type Driver = (typeof DRIVERS)[number] | "pgxpool" | "mysql";
 
 /** Builds the program once for a file's tests. @returns what starts it */
 export function sharedService() {
@@ -24,7 +24,7 @@ export function sharedService() {
     };
   });
   return (driver: Driver, url: string, { poolSize = 0 } = {}): Promise<Puppet> => {
-    const address = `${url}${url.includes("?") ? "&" : "?"}sslmode=disable`;
+    const address = driver === "mysql" ? url : `${url}${url.includes("?") ? "&" : "?"}sslmode=disable`;
     return startPuppet([...built().command, driver, address, String(poolSize)], built().directory);
   };
 }

@@ -7,7 +7,7 @@ import { runIn, type CommandLine } from "../../../support/orms.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 
-/** Builds the folder's Go files, which may import the module, GORM, sqlx, pgx and lib/pq. @returns the program */
+/** Builds the folder's Go files, which may import the module, GORM, sqlx and the drivers. @returns the program */
 export async function buildWithModule(folder: string): Promise<CommandLine> {
   for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/orm/packages", file), join(folder, file));
   const module = "nemcon.invalid/nemcon";

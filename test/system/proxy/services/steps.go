@@ -10,12 +10,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 
+	"gorm.io/driver/mysql"
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
 	"gorm.io/gorm/logger"
@@ -25,8 +27,8 @@ import (
 var errRollback = errors.New("the step ROLLBACK ends a local transaction")
 
 func call(ctx context.Context, method, target string) error {
-	url, body, _ := strings.Cut(target, " ")
-	request, _ := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	address, body, _ := strings.Cut(target, " ")
+	request, _ := http.NewRequestWithContext(ctx, method, address, strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
 	response, err := nemcon.Calls.Do(request)
 	if err != nil {
@@ -118,10 +120,18 @@ func handlerOn(db *gorm.DB) http.HandlerFunc {
 }
 
 func main() {
-	pool, unopened := sql.Open("pgx", os.Args[1])
+	driver, address := "pgx", os.Args[1]
+	if parsed, _ := url.Parse(address); parsed.Scheme == "mysql" {
+		driver, address = "mysql", parsed.User.String()+"@tcp("+parsed.Host+")"+parsed.Path+"?"+parsed.RawQuery
+	}
+	pool, unopened := sql.Open(driver, address)
 	pool.SetMaxIdleConns(10)
 	enlisted := nemcon.Enlist(pool)
-	db, err := gorm.Open(postgres.New(postgres.Config{Conn: enlisted}), &gorm.Config{Logger: logger.Discard})
+	dialect := postgres.New(postgres.Config{Conn: enlisted})
+	if driver == "mysql" {
+		dialect = mysql.New(mysql.Config{Conn: enlisted})
+	}
+	db, err := gorm.Open(dialect, &gorm.Config{Logger: logger.Discard})
 	listener, refused := net.Listen("tcp", "127.0.0.1:"+os.Args[2])
 	if err = errors.Join(unopened, err, refused); err != nil {
 		panic(err)

@@ -1,4 +1,5 @@
-// A service on the module: `service DRIVER URL [SIZE]`. It is the contract's puppet, and runs the handlers of traps.go.
+// A service on the module: `service DRIVER URL [SIZE]`. It is the contract's puppet, and runs the handlers of traps.go
+// and mysql.go.
 package main
 
 import (
@@ -43,7 +44,11 @@ func main() {
 		if os.Args[1] == "pgxpool" {
 			return nemcon.Enlist(stdlib.OpenDBFromPool(must(pgxpool.New(context.Background(), os.Args[2]))), options...)
 		}
-		pool := must(sql.Open(os.Args[1], os.Args[2]))
+		address := os.Args[2]
+		if os.Args[1] == "mysql" {
+			address = dsnOf(address)
+		}
+		pool := must(sql.Open(os.Args[1], address))
 		pool.SetMaxIdleConns(10)
 		return nemcon.Enlist(pool, options...)
 	}
@@ -60,6 +65,8 @@ func main() {
 	mux.Handle("POST /{port}", joins(obey(db)))
 	mux.Handle("POST /traps/{name}", joins(joins(http.HandlerFunc(serveTrap))))
 	mux.Handle("POST /unguarded/{port}", nemcon.Middleware(unguarded)(obey(unguarded)))
+	mux.Handle("POST /pools/{pool}/{port}", onPool(obey))
+	mux.Handle("POST /pools/{pool}/traps/{name}", onPool(serveMySQLTrap))
 	mux.HandleFunc("POST /join/{name}", func(response http.ResponseWriter, request *http.Request) {
 		fmt.Fprint(response, nemcon.Join(request.Context(), db, request.Header.Get("Nemcon-Ticket"),
 			func(ctx context.Context) error {
