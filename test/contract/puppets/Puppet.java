@@ -114,7 +114,16 @@ public class Puppet {
       if (session.open != null) events.publishEvent(event);
       else transactions.executeWithoutResult(status -> events.publishEvent(event));
     } else {
-      try (var statement = session.db.prepareStatement(sql)) {
+      // `SQL <- 1,2` is a statement with values, and `SQL <- 1,2;3,4` a batch.
+      var parts = sql.split(" <- ");
+      var batch = parts.length > 1 ? parts[1].split(";") : new String[0];
+      try (var statement = session.db.prepareStatement(parts[0])) {
+        for (var entry : batch) {
+          var index = 0;
+          for (var value : entry.split(",")) statement.setInt(++index, Integer.parseInt(value));
+          if (batch.length > 1) statement.addBatch();
+        }
+        if (batch.length > 1) return "{\"rows\":[],\"count\":" + statement.executeBatch().length + "}";
         if (!statement.execute()) count = statement.getUpdateCount();
         for (var result = statement.getResultSet(); result != null && result.next(); ) rows.add(asJson(result));
       }
@@ -134,9 +143,10 @@ public class Puppet {
   public static void main(String[] arguments) throws IOException {
     if (!arguments[1].equals("{}")) throw new IllegalArgumentException("The puppet has no options.");
     var url = URI.create(arguments[0]);
+    var driver = url.getScheme().equals("mysql") ? "mysql" : "postgresql";
     var context = SpringApplication.run(Puppet.class,
         "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.",
-        "--spring.datasource.url=jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath(),
+        "--spring.datasource.url=jdbc:" + driver + "://" + url.getHost() + ":" + url.getPort() + url.getPath(),
         "--spring.datasource.username=" + url.getUserInfo(), "--spring.datasource.hikari.maximum-pool-size=12");
     System.out.println(context.getEnvironment().getProperty("local.server.port"));
     System.in.readAllBytes();

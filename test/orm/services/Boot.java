@@ -93,9 +93,10 @@ public class Boot {
 
   public static void main(String[] arguments) throws IOException {
     var url = URI.create(arguments[0]);
+    var driver = url.getScheme().equals("mysql") ? "mysql" : "postgresql";
     var context = SpringApplication.run(Boot.class,
         "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.",
-        "--spring.datasource.url=jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath(),
+        "--spring.datasource.url=jdbc:" + driver + "://" + url.getHost() + ":" + url.getPort() + url.getPath(),
         "--spring.datasource.username=" + url.getUserInfo());
     System.out.println(context.getEnvironment().getProperty("local.server.port"));
   }

@@ -57,6 +57,8 @@ import org.springframework.web.util.HtmlUtils;
 @EnableWebMvc
 @Import({Steps.Shop.class, Steps.SessionsInDatabase.class})
 public class Steps {
+  static boolean isOnMySql;
+
   static class Rejected extends RuntimeException {
     Rejected(String message) {
       super(message);
@@ -86,7 +88,7 @@ public class Steps {
   static class SessionsInDatabase {
     SessionsInDatabase(DataSource dataSource) {
       var schema = new ResourceDatabasePopulator(
-          new ClassPathResource("org/springframework/session/jdbc/schema-postgresql.sql"));
+          new ClassPathResource("org/springframework/session/jdbc/schema-" + (isOnMySql ? "mysql" : "postgresql") + ".sql"));
       // The tables exist after a restart.
       schema.setContinueOnError(true);
       schema.execute(dataSource);
@@ -119,8 +121,12 @@ public class Steps {
   static DataSource dataSource(Environment settings) {
     var url = URI.create(settings.getRequiredProperty("database"));
     var pool = new HikariDataSource();
-    pool.setJdbcUrl("jdbc:postgresql://" + url.getHost() + ":" + url.getPort() + url.getPath());
-    pool.setUsername(url.getUserInfo());
+    var driver = isOnMySql ? "mysql" : "postgresql";
+    var query = isOnMySql && url.getRawQuery() != null ? "?" + url.getRawQuery() : "";
+    pool.setJdbcUrl("jdbc:" + driver + "://" + url.getHost() + ":" + url.getPort() + url.getPath() + query);
+    var account = url.getUserInfo().split(":", 2);
+    pool.setUsername(account[0]);
+    if (account.length > 1) pool.setPassword(account[1]);
     pool.setMinimumIdle(1);
     return pool;
   }
@@ -176,8 +182,10 @@ public class Steps {
     @RequestMapping(path = "/**", method = {RequestMethod.POST, RequestMethod.PUT})
     ModelAndView order(@RequestBody String body, HttpServletRequest request, HttpServletResponse response)
         throws Exception {
-      return run(jdbc.queryForList("SELECT json_array_elements_text(?::json -> 'steps')", String.class, body),
-          request, response);
+      var steps = isOnMySql
+          ? "SELECT step FROM JSON_TABLE(?, '$.steps[*]' COLUMNS (step text PATH '$')) steps"
+          : "SELECT json_array_elements_text(?::json -> 'steps')";
+      return run(jdbc.queryForList(steps, String.class, body), request, response);
     }
 
     @GetMapping("/shop/add")
@@ -208,8 +216,7 @@ public class Steps {
     ModelAndView checkOut(@RequestParam("steps") String steps, HttpServletRequest request, HttpServletResponse response)
         throws Exception {
       if (cart.getObject().items().isEmpty()) return redirect(request, "Your cart is empty.");
-      var view = run(jdbc.queryForList("SELECT json_array_elements_text(?::json)", String.class, steps),
-          request, response);
+      var view = order("{\"steps\":" + steps + "}", request, response);
       return view != null || response.getStatus() != 200 ? view : redirect(request, "Placed.");
     }
 
@@ -325,6 +332,7 @@ public class Steps {
   }
 
   public static void main(String[] arguments) {
+    isOnMySql = arguments[0].startsWith("mysql:");
     SpringApplication.run(Steps.class,
         "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=" + arguments[1],
         "--server.tomcat.basedir=.", "--server.tomcat.use-relative-redirects=true",

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.IntPredicate;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
@@ -16,20 +17,52 @@ final class Assignments {
 
   /** Before a parenthesis, these words only choose or convert a value. */
   private static final Set<String> CHOOSING =
-      Set.of("coalesce nullif cast when then else in and or values".split(" "));
+      Set.of("coalesce nullif if ifnull cast when then else in and or values".split(" "));
 
-  private Assignments() {}
+  private final List<List<Token>> assignments = new ArrayList<>();
+  private final int end;
+
+  /**
+   * @param from the index of the token after SET
+   * @param beginsClause takes the index of a token outside of parentheses
+   */
+  Assignments(List<Token> statement, int from, IntPredicate beginsClause) {
+    var start = from;
+    var depth = 0;
+    var at = from;
+    for (; at < statement.size(); at++) {
+      var token = statement.get(at);
+      if (token.isSymbol("(", "[")) {
+        depth++;
+      }
+      if (token.isSymbol(")", "]")) {
+        depth--;
+      }
+      if (depth < 0 || (depth == 0 && beginsClause.test(at))) {
+        break;
+      }
+      if (depth == 0 && token.isSymbol(",")) {
+        assignments.add(statement.subList(start, at));
+        start = at + 1;
+      }
+    }
+    assignments.add(statement.subList(start, at));
+    end = at;
+  }
+
+  /** Returns the index of the token after the assignments. */
+  int end() {
+    return end;
+  }
 
   /**
    * One relative assignment is enough to make an update relative, since ORMs add a timestamp to
    * {@code free = free - 1}. A version column does not count, since ORMs also raise it in an update
    * that does not check it.
-   *
-   * @param from the index of the token after SET
    */
-  static boolean overwrite(List<Token> statement, int from) {
+  boolean overwrite() {
     var storesData = false;
-    for (var assignment : split(statement, from)) {
+    for (var assignment : assignments) {
       var sign = assignment.indexOf(new Token(Token.Kind.SYMBOL, "="));
       var columns = columnsIn(assignment.subList(0, Math.max(sign, 0)));
       var value = assignment.subList(sign + 1, assignment.size());
@@ -42,41 +75,6 @@ final class Assignments {
       storesData |= !isRelative && value.stream().anyMatch(Assignments::isData);
     }
     return storesData;
-  }
-
-  private static List<List<Token>> split(List<Token> statement, int from) {
-    var assignments = new ArrayList<List<Token>>();
-    var start = from;
-    var depth = 0;
-    var at = from;
-    for (; at < statement.size(); at++) {
-      var token = statement.get(at);
-      if (token.isSymbol("(", "[")) {
-        depth++;
-      }
-      if (token.isSymbol(")", "]")) {
-        depth--;
-      }
-      if (depth < 0 || (depth == 0 && beginsClause(statement, at))) {
-        break;
-      }
-      if (depth == 0 && token.isSymbol(",")) {
-        assignments.add(statement.subList(start, at));
-        start = at + 1;
-      }
-    }
-    assignments.add(statement.subList(start, at));
-    return assignments;
-  }
-
-  private static boolean beginsClause(List<Token> statement, int at) {
-    var token = statement.get(at);
-    if (token.isWord("when")) {
-      return Token.at(statement, at + 1).isWord("matched")
-          || Token.at(statement, at + 2).isWord("matched");
-    }
-    return token.isWord("from", "where", "returning")
-        && !Token.at(statement, at - 1).isWord("distinct");
   }
 
   private static Set<String> columnsIn(List<Token> target) {

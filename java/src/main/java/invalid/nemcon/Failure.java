@@ -2,6 +2,7 @@ package invalid.nemcon;
 
 import jakarta.servlet.http.HttpServletResponse;
 import java.sql.SQLException;
+import java.util.function.Function;
 import org.springframework.core.NestedExceptionUtils;
 
 /**
@@ -10,6 +11,8 @@ import org.springframework.core.NestedExceptionUtils;
  */
 record Failure(int status, String text) {
   static final String HEADER = "Nemcon-Failure";
+  static final Failure OUTAGE =
+      of("RESOURCE_FAILED", "The request has no connection to its database.");
 
   private static final int MAX_HEADER_LENGTH = 300;
 
@@ -17,11 +20,12 @@ record Failure(int status, String text) {
     return new Failure(500, reason + " " + detail);
   }
 
-  static Failure of(Throwable error) {
+  /** Takes what explains an error of the database. */
+  static Failure of(Throwable error, Function<SQLException, Failure> ofDatabase) {
     for (var cause = error; cause != null; cause = cause.getCause()) {
       if (cause instanceof SQLException sql
           && (sql.getSQLState() != null || Postgres.isOutage(sql))) {
-        return Postgres.failureOf(sql);
+        return ofDatabase.apply(sql);
       }
     }
     var name = NestedExceptionUtils.getMostSpecificCause(error).getClass().getSimpleName();

@@ -14,7 +14,7 @@ import java.util.Map;
  */
 final class LoanedConnection implements InvocationHandler {
   private final Part part;
-  private final Postgres database;
+  private final Database database;
 
   /**
    * Whether it was borrowed before the thread had a Spring transaction, as a transaction manager's
@@ -32,15 +32,11 @@ final class LoanedConnection implements InvocationHandler {
   private boolean isReadOnly;
   private boolean isClosed;
   private String schema;
-  private Savepoint start;
 
   /** The part's count of calls when the local transaction began, or null outside of one. */
   private Integer callsAtStart;
 
-  /** The value that lock_timeout had before a SET LOCAL of the local transaction, or null. */
-  private String outerLockTimeout;
-
-  LoanedConnection(Part part, Postgres database, boolean isBeforeTransaction) {
+  LoanedConnection(Part part, Database database, boolean isBeforeTransaction) {
     this.part = part;
     this.database = database;
     this.isBeforeTransaction = isBeforeTransaction;
@@ -63,6 +59,7 @@ final class LoanedConnection implements InvocationHandler {
       case "setReadOnly" -> isReadOnly = (boolean) first;
       case "setTransactionIsolation" -> checkIsolation((int) first);
       case "setSchema" -> setSchema((String) first);
+      case "setCatalog" -> database.useCatalog((String) first);
       case "commit" -> commit();
       case "rollback" -> rollBack((Savepoint) first);
       case "close" -> close();
@@ -98,6 +95,10 @@ final class LoanedConnection implements InvocationHandler {
 
   /** Opens the local transaction, unless it is open. */
   void begin() throws SQLException {
+    begin(autoCommits);
+  }
+
+  private void begin(boolean isOneStatement) throws SQLException {
     if (part.isHeldBy(this)) {
       return;
     }
@@ -105,45 +106,33 @@ final class LoanedConnection implements InvocationHandler {
       throw part.refuse(
           "Two local transactions are open at once, as with REQUIRES_NEW or a TABLE generator. Run"
               + " the second one after the first, or in Nemcon.outside if it may commit alone. For"
-              + " ids, use a sequence.");
+              + " ids, use a sequence, or IDENTITY on MySQL.");
     }
     database.useSchema(schema);
-    start = database.connection().setSavepoint();
+    database.beginLocally(isOneStatement, isReadOnly);
     part.setHolder(this);
     if (callsAtStart == null) {
       callsAtStart = part.callCount();
-    }
-    if (isReadOnly && !autoCommits) {
-      database.makeLocalTransactionReadOnly();
     }
   }
 
   /** Ends the local transaction, if one is open. Returns whether its work stays. */
   boolean end(boolean commits) throws SQLException {
-    var lockTimeout = outerLockTimeout;
     var earlierCalls = callsAtStart;
-    outerLockTimeout = null;
     callsAtStart = null;
     if (!part.isHeldBy(this)) {
       return commits;
     }
     part.setHolder(null);
     if (!commits) {
-      database.rollBackLocally(start);
+      database.rollBackLocally();
       return false;
     }
-    if (database.commitLocally(start, lockTimeout)) {
+    if (database.commitLocally()) {
       return true;
     }
     part.noteRollbackSince(earlierCalls);
     return false;
-  }
-
-  /** A local setting would outlast the savepoint that stands for its transaction. */
-  void saveLockTimeout() throws SQLException {
-    if (outerLockTimeout == null) {
-      outerLockTimeout = database.lockTimeout();
-    }
   }
 
   void noteSavepoint(Object savepoint) {
@@ -199,7 +188,7 @@ final class LoanedConnection implements InvocationHandler {
   }
 
   private Object setSavepoint(Method method, Object[] arguments) throws Throwable {
-    begin();
+    begin(false);
     var savepoint = forward(method, arguments);
     noteSavepoint(savepoint);
     return savepoint;
@@ -215,7 +204,7 @@ final class LoanedConnection implements InvocationHandler {
   private void rollBack(Savepoint savepoint) throws SQLException {
     if (savepoint != null) {
       noteRollbackTo(savepoint);
-      database.connection().rollback(savepoint);
+      database.rollBackTo(savepoint);
       return;
     }
     HeldSynchronizations.holdAtEndOfConnection(part, isBeforeTransaction);

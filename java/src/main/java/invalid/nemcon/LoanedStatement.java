@@ -3,7 +3,6 @@ package invalid.nemcon;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Method;
 import java.sql.Connection;
-import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.ArrayList;
@@ -15,10 +14,11 @@ import java.util.List;
  */
 final class LoanedStatement implements InvocationHandler {
   private final Part part;
-  private final Postgres database;
+  private final Database database;
   private final LoanedConnection loan;
   private final Connection connection;
-  private final Statement statement;
+  private final Database.DriverStatement statement;
+  private final boolean isPrepared;
 
   /** The texts that its next execution sends. */
   private final List<Sql> texts = new ArrayList<>();
@@ -28,7 +28,7 @@ final class LoanedStatement implements InvocationHandler {
 
   LoanedStatement(
       Part part,
-      Postgres database,
+      Database database,
       LoanedConnection loan,
       Connection connection,
       Invocation creation)
@@ -37,12 +37,8 @@ final class LoanedStatement implements InvocationHandler {
     this.database = database;
     this.loan = loan;
     this.connection = connection;
-    var arguments = creation.arguments();
-    addText(arguments);
-    if (creation.method().getName().equals("prepareStatement")) {
-      arguments[0] = part.source().withFreshPlan((String) arguments[0]);
-    }
-    statement = (Statement) part.forward(database.connection(), creation.method(), arguments);
+    isPrepared = creation.method().getReturnType() != Statement.class;
+    statement = database.open(creation, addText(creation.arguments()));
     recorded = part.sessions().stored().noteStatement(creation);
   }
 
@@ -56,18 +52,16 @@ final class LoanedStatement implements InvocationHandler {
       return self == arguments[0];
     }
     var executes = name.startsWith("execute");
-    if (executes || name.equals("addBatch")) {
-      addText(arguments);
-    }
+    var text = executes || name.equals("addBatch") ? addText(arguments) : null;
+    var call = new Invocation(method, arguments);
     try {
       // The driver stores a large object when it is bound, and a local rollback has to undo that.
       if ((name.equals("setBlob") || name.equals("setClob")) && !loan.autoCommits()) {
         loan.begin();
       }
-      var result =
-          executes ? execute(method, arguments) : part.forward(statement, method, arguments);
+      var result = executes ? execute(call, text) : statement.call(call, text);
       if (recorded != null) {
-        recorded.add(new Invocation(method, arguments));
+        recorded.add(call);
       }
       return result;
     } catch (SQLException error) {
@@ -75,27 +69,22 @@ final class LoanedStatement implements InvocationHandler {
     }
   }
 
-  private void addText(Object[] arguments) throws SQLException {
+  /** Returns null if the arguments have no SQL. */
+  private Sql addText(Object[] arguments) throws SQLException {
     if (arguments == null || !(arguments[0] instanceof String text)) {
-      return;
+      return null;
     }
-    var sql = Sql.of(text);
+    var sql = database.read(text);
     part.check(sql);
     texts.add(sql);
+    return sql;
   }
 
-  private Object execute(Method method, Object[] arguments) throws Throwable {
+  private Object execute(Invocation call, Sql text) throws Throwable {
     loan.begin();
     var hasSucceeded = false;
     try {
-      if (texts.stream().anyMatch(Sql::setsLockTimeout)) {
-        loan.saveLockTimeout();
-      }
-      Postgres.Execution execution = () -> part.forward(statement, method, arguments);
-      var result =
-          texts.stream().anyMatch(part::needsGuard)
-              ? executeGuarded(execution, method)
-              : database.execute(execution);
+      var result = statement.execute(call, text, texts.stream().anyMatch(part::needsGuard));
       for (var sql : texts) {
         part.noteRun(sql);
         sql.savepointsSet().forEach(loan::noteSavepoint);
@@ -104,33 +93,12 @@ final class LoanedStatement implements InvocationHandler {
       hasSucceeded = true;
       return result;
     } finally {
-      if (!(statement instanceof PreparedStatement)) {
+      if (!isPrepared) {
         texts.clear();
       }
       if (loan.autoCommits()) {
         loan.end(hasSucceeded);
       }
     }
-  }
-
-  /**
-   * A value that is written back to a locked row may stem from before the write of the lock's
-   * holder.
-   */
-  private Object executeGuarded(Postgres.Execution execution, Method method) throws Throwable {
-    var result = database.runWithoutWaiting(execution);
-    if (result != Postgres.WOULD_WAIT) {
-      return result;
-    }
-    // The second run waits for the holder. If it changes no row, a version column has noticed the
-    // holder's write.
-    // The driver has forgotten a batch, which therefore has no second run.
-    if (!method.getName().endsWith("Batch")) {
-      result = database.execute(execution);
-      if (statement.getUpdateCount() == 0) {
-        return result;
-      }
-    }
-    throw new SQLException("Another transaction was changing this row.", "40001");
   }
 }

@@ -139,7 +139,7 @@ final class Middleware implements Filter {
       part.finish(response.getStatus());
       return false;
     } catch (SQLException | IOException | ServletException | RuntimeException | Error error) {
-      part.fail(Failure.of(error));
+      part.fail(error);
       if (part.failure().status() == 500) {
         LOG.error("A request with a ticket is rolled back: " + part.failure().text(), error);
       }

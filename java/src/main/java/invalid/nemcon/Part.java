@@ -26,7 +26,7 @@ final class Part {
   private boolean isPrepared;
   private boolean isClosed;
   private DataSource route;
-  private Postgres database;
+  private Database database;
 
   /** The loan whose local transaction is open. */
   private LoanedConnection holder;
@@ -181,7 +181,7 @@ final class Part {
             "The routing data source has chosen a second target, which would commit alone.");
       }
     } catch (SQLException error) {
-      fail(Failure.of(error));
+      fail(error);
       throw error;
     } finally {
       TransactionSynchronizationManager.setCurrentTransactionReadOnly(wasReadOnly);
@@ -220,7 +220,7 @@ final class Part {
     try {
       database.close();
     } catch (SQLException error) {
-      fail(Failure.of(error));
+      fail(error);
     }
   }
 
@@ -249,14 +249,33 @@ final class Part {
 
   /** Some errors fail the part even if the handler catches them. */
   SQLException failIfFatal(SQLException error) {
-    if (Postgres.isFatal(error)) {
-      fail(Failure.of(error));
+    if (database.isFatal(error)) {
+      fail(error);
     }
     return error;
   }
 
   void fail(Failure cause) {
     failure.compareAndSet(null, cause);
+  }
+
+  /**
+   * Without a connection, the error is the pool's, or the driver's for a connection that it can't
+   * open.
+   */
+  void fail(Throwable error) {
+    fail(Failure.of(error, database == null ? Postgres::explain : database::failureOf));
+  }
+
+  /** Returns the guard's error. To the application it looks like a serialization failure. */
+  SQLException loseConflict() {
+    fail(Failure.of("CONFLICT", "The request failed with 40001."));
+    return new SQLException("Another transaction was changing this row.", "40001");
+  }
+
+  SQLException refuse(Failure cause) {
+    fail(cause);
+    return new SQLException(cause.text());
   }
 
   SQLException refuse(String why) {
@@ -271,17 +290,28 @@ final class Part {
   private void open() throws SQLException {
     route = source.route();
     var connection = source.openForPart();
-    database = new Postgres(connection);
-    var product = connection.getMetaData().getDatabaseProductName();
-    if (!product.equals("PostgreSQL")) {
-      throw refuse("A request of Spring can join on PostgreSQL, and not on " + product + ".");
-    }
-    try {
-      database.join(ticket);
-    } catch (SQLException error) {
-      fail(database.failureOfJoin(error, ticket));
-      throw error;
-    }
+    database = databaseOn(connection);
+    database.join(ticket);
     isJoined = true;
+  }
+
+  /** Gives the connection back unless the part can run on it. */
+  private Database databaseOn(Connection connection) throws SQLException {
+    try {
+      var product = connection.getMetaData().getDatabaseProductName();
+      return switch (product) {
+        case "PostgreSQL" -> new Postgres(this, connection);
+        case "MySQL", "MariaDB" -> new MySql(this, connection);
+        default ->
+            throw refuse(
+                "A request of Spring can join on PostgreSQL and MySQL, and not on "
+                    + product
+                    + ".");
+      };
+    } catch (SQLException error) {
+      try (connection) {
+        throw error;
+      }
+    }
   }
 }

@@ -1,19 +1,18 @@
 package invalid.nemcon;
 
 import java.sql.Connection;
+import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.sql.SQLTransientConnectionException;
 import java.sql.Savepoint;
+import java.sql.Statement;
 import java.util.Objects;
 import org.postgresql.PGConnection;
 import org.postgresql.jdbc.AutoSave;
 import org.postgresql.util.PSQLException;
 
-/**
- * The part's transaction on PostgreSQL: all SQL that the library sends there, and the meaning of
- * the server's errors.
- */
-final class Postgres {
+/** The part's transaction on PostgreSQL. */
+final class Postgres implements Database {
   static final String JOIN = "SELECT nemcon.join_checked(?)";
 
   private static final String KNOWN_TICKET =
@@ -23,7 +22,7 @@ final class Postgres {
   private static final boolean HAS_PGJDBC = Reflection.isPresent("org.postgresql.PGConnection");
 
   /** A call of the driver for the application. */
-  interface Execution {
+  private interface Execution {
     Object run() throws Throwable;
   }
 
@@ -31,8 +30,9 @@ final class Postgres {
    * The result of {@link #runWithoutWaiting} for a statement that needs a row which another
    * transaction holds.
    */
-  static final Object WOULD_WAIT = new Object();
+  private static final Object WOULD_WAIT = new Object();
 
+  private final Part part;
   private final Connection connection;
   private Autosave autosave;
   private boolean poolAutoCommits;
@@ -42,13 +42,20 @@ final class Postgres {
   /** The connection's own search path, once a loan has chosen a schema. */
   private String poolSearchPath;
 
-  Postgres(Connection connection) {
+  /** The savepoint that stands for the open local transaction. */
+  private Savepoint start;
+
+  /** The value that lock_timeout had before a SET LOCAL, which outlasts that savepoint, or null. */
+  private String outerLockTimeout;
+
+  Postgres(Part part, Connection connection) {
+    this.part = part;
     this.connection = connection;
   }
 
-  static Failure failureOf(SQLException error) {
+  static Failure explain(SQLException error) {
     if (isOutage(error)) {
-      return Failure.of("RESOURCE_FAILED", "The request has no connection to its database.");
+      return Failure.OUTAGE;
     }
     if (isStalePlan(error)) {
       return Failure.of("CONFLICT", "A table has changed since a statement was prepared.");
@@ -62,7 +69,13 @@ final class Postgres {
     };
   }
 
-  static boolean isFatal(SQLException error) {
+  @Override
+  public Failure failureOf(SQLException error) {
+    return explain(error);
+  }
+
+  @Override
+  public boolean isFatal(SQLException error) {
     return stateOf(error).matches("40...|25001|2D000") || isOutage(error) || isStalePlan(error);
   }
 
@@ -89,41 +102,51 @@ final class Postgres {
     return Objects.requireNonNullElse(error.getSQLState(), "");
   }
 
-  Connection connection() {
+  @Override
+  public Connection connection() {
     return connection;
   }
 
-  boolean poolAutoCommits() {
+  @Override
+  public boolean poolAutoCommits() {
     return poolAutoCommits;
   }
 
-  int isolation() {
+  @Override
+  public int isolation() {
     return isolation;
   }
 
   /** PostgreSQL runs read uncommitted as read committed. */
-  boolean hasIsolation(int level) {
+  @Override
+  public boolean hasIsolation(int level) {
     var weakest = Connection.TRANSACTION_READ_COMMITTED;
     return Math.max(level, weakest) == Math.max(isolation, weakest);
   }
 
-  void join(String ticket) throws SQLException {
+  @Override
+  public void join(String ticket) throws SQLException {
     if (HAS_PGJDBC) {
       autosave = Autosave.suspend(connection);
     }
     poolAutoCommits = connection.getAutoCommit();
     connection.setAutoCommit(false);
-    prepareSql = run(JOIN, ticket);
+    try {
+      prepareSql = run(JOIN, ticket);
+    } catch (SQLException error) {
+      part.fail(failureOfJoin(error, ticket));
+      throw error;
+    }
     isolation = connection.getTransactionIsolation();
   }
 
-  Failure failureOfJoin(SQLException error, String ticket) throws SQLException {
+  private Failure failureOfJoin(SQLException error, String ticket) throws SQLException {
     var state = stateOf(error);
     if (state.equals("3F000")) {
       return Failure.of(
           "TICKET_REFUSED", "The data source has chosen a database that no participant serves.");
     }
-    var failure = Failure.of(error);
+    var failure = explain(error);
     if (!state.equals("NC001")) {
       return failure;
     }
@@ -131,11 +154,13 @@ final class Postgres {
     return run(KNOWN_TICKET, ticket) == null ? new Failure(400, failure.text()) : failure;
   }
 
-  void prepare() throws SQLException {
+  @Override
+  public void prepare() throws SQLException {
     run(prepareSql);
   }
 
-  void close() throws SQLException {
+  @Override
+  public void close() throws SQLException {
     try (connection) {
       try {
         if (!connection.getAutoCommit()) {
@@ -149,8 +174,8 @@ final class Postgres {
     }
   }
 
-  /** Returns why the statement can't be part of this prepared transaction, or null. */
-  String refusalOf(Sql sql) {
+  @Override
+  public String refusalOf(Sql sql) {
     if (sql.unsupported() != null) {
       return sql.unsupported() + " can't be sent under a ticket.";
     }
@@ -161,10 +186,8 @@ final class Postgres {
     return null;
   }
 
-  /**
-   * Gives the connection a loan's schema. Null stands for the search path that it had in its pool.
-   */
-  void useSchema(String schema) throws SQLException {
+  @Override
+  public void useSchema(String schema) throws SQLException {
     if (schema != null) {
       if (poolSearchPath == null) {
         poolSearchPath = run("SHOW search_path");
@@ -175,24 +198,41 @@ final class Postgres {
     }
   }
 
-  void makeLocalTransactionReadOnly() throws SQLException {
-    run("SET TRANSACTION READ ONLY");
+  @Override
+  public void useCatalog(String catalog) throws SQLException {
+    connection.setCatalog(catalog);
   }
 
-  String lockTimeout() throws SQLException {
-    return run("SHOW lock_timeout");
+  @Override
+  public Sql read(String text) {
+    return Sql.of(text);
   }
 
-  /**
-   * Commits a local transaction. Returns false if it has rolled back instead, as a COMMIT does
-   * after a caught error.
-   *
-   * @param lockTimeout the value to put back, since a local setting outlasts its savepoint, or null
-   */
-  boolean commitLocally(Savepoint start, String lockTimeout) throws SQLException {
+  @Override
+  public DriverStatement open(Invocation creation, Sql text) throws Throwable {
+    var isPrepared = creation.method().getName().equals("prepareStatement");
+    var call =
+        isPrepared
+            ? creation.withFirstArgument(
+                part.source().withFreshPlan((String) creation.arguments()[0]))
+            : creation;
+    return new Guarded((Statement) part.forward(connection, call.method(), call.arguments()), text);
+  }
+
+  @Override
+  public void beginLocally(boolean isOneStatement, boolean isReadOnly) throws SQLException {
+    start = connection.setSavepoint();
+    outerLockTimeout = null;
+    if (isReadOnly && !isOneStatement) {
+      run("SET TRANSACTION READ ONLY");
+    }
+  }
+
+  @Override
+  public boolean commitLocally() throws SQLException {
     try {
-      if (lockTimeout != null) {
-        run(RESTORE_LOCK_TIMEOUT, lockTimeout);
+      if (outerLockTimeout != null) {
+        run(RESTORE_LOCK_TIMEOUT, outerLockTimeout);
       }
       connection.releaseSavepoint(start);
       return true;
@@ -200,18 +240,24 @@ final class Postgres {
       if (!stateOf(error).equals("25P02")) {
         throw error;
       }
-      rollBackLocally(start);
+      rollBackLocally();
       return false;
     }
   }
 
-  void rollBackLocally(Savepoint start) throws SQLException {
+  @Override
+  public void rollBackLocally() throws SQLException {
     connection.rollback(start);
     connection.releaseSavepoint(start);
   }
 
+  @Override
+  public void rollBackTo(Savepoint savepoint) throws SQLException {
+    connection.rollback(savepoint);
+  }
+
   /** Runs a statement of the application with the driver's settings as they are in the pool. */
-  Object execute(Execution statement) throws Throwable {
+  private Object runAsInPool(Execution statement) throws Throwable {
     if (autosave == null) {
       return statement.run();
     }
@@ -224,10 +270,10 @@ final class Postgres {
   }
 
   /** Returns the statement's result, or {@link #WOULD_WAIT} after undoing it. */
-  Object runWithoutWaiting(Execution statement) throws Throwable {
+  private Object runWithoutWaiting(Execution statement) throws Throwable {
     var timeout = run("SHOW lock_timeout; SAVEPOINT nemcon_guard; SET LOCAL lock_timeout = 1");
     try {
-      var result = execute(statement);
+      var result = runAsInPool(statement);
       run(RESTORE_LOCK_TIMEOUT + "; RELEASE nemcon_guard", timeout);
       return result;
     } catch (SQLException error) {
@@ -257,6 +303,55 @@ final class Postgres {
       }
       var rows = statement.getResultSet();
       return rows.next() ? rows.getString(1) : null;
+    }
+  }
+
+  /** A statement whose guard is a first run that does not wait. */
+  private final class Guarded implements DriverStatement {
+    private final Statement statement;
+
+    /** Whether a text of its next execution sets lock_timeout. */
+    private boolean setsLockTimeout;
+
+    Guarded(Statement statement, Sql text) {
+      this.statement = statement;
+      note(text);
+    }
+
+    @Override
+    public Object call(Invocation call, Sql text) throws Throwable {
+      note(text);
+      return part.forward(statement, call.method(), call.arguments());
+    }
+
+    @Override
+    public Object execute(Invocation call, Sql text, boolean isGuarded) throws Throwable {
+      note(text);
+      if (setsLockTimeout && outerLockTimeout == null) {
+        outerLockTimeout = run("SHOW lock_timeout");
+      }
+      setsLockTimeout &= statement instanceof PreparedStatement;
+      Execution execution = () -> part.forward(statement, call.method(), call.arguments());
+      if (!isGuarded) {
+        return runAsInPool(execution);
+      }
+      var result = runWithoutWaiting(execution);
+      if (result != WOULD_WAIT) {
+        return result;
+      }
+      // The second run waits for the holder. If it changes no row, a version column has noticed the
+      // holder's write. The driver has forgotten a batch, which therefore has no second run.
+      if (!call.method().getName().endsWith("Batch")) {
+        result = runAsInPool(execution);
+        if (statement.getUpdateCount() == 0) {
+          return result;
+        }
+      }
+      throw part.loseConflict();
+    }
+
+    private void note(Sql text) {
+      setsLockTimeout |= text != null && text.setsLockTimeout();
     }
   }
 

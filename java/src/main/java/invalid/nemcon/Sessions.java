@@ -75,7 +75,7 @@ final class Sessions {
       stored.writeDeferred();
     } catch (ReflectiveOperationException error) {
       LOG.error("The session could not be saved.", error);
-      part.fail(Failure.of(error));
+      part.fail(error);
     }
   }
 

@@ -11,6 +11,7 @@ final class Sql {
       Pattern.compile("set_config|pg_notify|pg_(try_)?advisory_lock\\w*");
 
   private final Tables tables;
+  private final MySqlText mySql;
   private final List<String> savepointsSet = new ArrayList<>();
   private final List<String> savepointsRolledBackTo = new ArrayList<>();
   private String unsupported;
@@ -19,14 +20,35 @@ final class Sql {
 
   private Sql(List<List<Token>> statements) {
     tables = Tables.of(statements);
+    mySql = null;
     for (var statement : statements) {
       readCommand(statement);
       readFunctions(statement);
     }
   }
 
+  private Sql(MySqlText text) {
+    tables = text.tables();
+    mySql = text;
+    unsupported = text.unsupported();
+    if (text.isAboutSavepoint()) {
+      readCommand(text.tokens());
+    }
+  }
+
+  /** Reads a text for PostgreSQL. */
   static Sql of(String text) {
     return new Sql(Lexer.statementsOf(text));
+  }
+
+  /** Reads a text for MySQL. */
+  static Sql of(String text, MySqlLexer.Mode mode) {
+    return new Sql(new MySqlText(text, mode));
+  }
+
+  /** Returns null for a text of PostgreSQL. */
+  MySqlText mySql() {
+    return mySql;
   }
 
   Tables tables() {
@@ -36,7 +58,7 @@ final class Sql {
   /** Whether it reads rows without a lock. Drivers read the catalog, which does not count. */
   boolean readsData() {
     return !tables.reads().isEmpty()
-        && tables.reads().stream().noneMatch(name -> name.startsWith("pg_"));
+        && (mySql != null || tables.reads().stream().noneMatch(name -> name.startsWith("pg_")));
   }
 
   /**

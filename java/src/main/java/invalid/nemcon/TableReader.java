@@ -165,8 +165,18 @@ final class TableReader {
     if (level.list != level.targets && !near(-1).isWord("update")) {
       return;
     }
-    level.overwrites |= Assignments.overwrite(tokens, at + 1);
+    level.overwrites |= new Assignments(tokens, at + 1, this::followsAssignments).overwrite();
     beginList(null);
+  }
+
+  private boolean followsAssignments(int index) {
+    var token = tokens.get(index);
+    if (token.isWord("when")) {
+      return Token.at(tokens, index + 1).isWord("matched")
+          || Token.at(tokens, index + 2).isWord("matched");
+    }
+    return token.isWord("from", "where", "returning")
+        && !Token.at(tokens, index - 1).isWord("distinct");
   }
 
   private void beginLevel() {
