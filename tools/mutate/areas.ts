@@ -154,6 +154,8 @@ const nearestToMariadb = {
   "schema-changes": onServer("kept-session"),
   "session-watch": pure("session-watch", "mariadb"),
   statements: ofTranslation,
+  "lock-waits": onServer("xa/parts", "xa/set-up", "mariadb-session"),
+  ticket: onServer("xa/parts", "xa/set-up"),
   values: [...pure("values", "mariadb"), ...onServer("mariadb-session")],
   "": onServer("mariadb-session"),
 };

@@ -186,19 +186,14 @@ export class MysqlTickets implements ServerTickets {
   async withdraw(run: RunStatements, id: string): Promise<"withdrawn" | "held" | "gone"> {
     const name = partName(this.options.owner, id);
     this.handedOver.delete(name);
-    const holder = `IS_USED_LOCK(${fenceOf(name)})`;
-    const isAtWork = `EXISTS (SELECT 1 FROM information_schema.processlist WHERE id = ${holder}
-      AND info NOT LIKE 'XA %' AND info NOT LIKE 'DO RELEASE%')`;
+    // This comes first, since the table of tickets may wait behind a dump's FLUSH TABLES, which waits for the part.
+    if (await cancelStatementOf(run, name)) return "held";
     try {
       if ((await abortUnlocked(run, this.among([id]))) > 0) return "withdrawn";
-      const question = statement(`SELECT state, ${isAtWork} FROM nemcon_tickets WHERE ${this.among([id])}`);
-      const { rows } = await this.withLatestRights(run)(question);
-      const [[state = "committed", isRunning] = []] = rows;
+      const { rows } = await run(statement(`SELECT state FROM nemcon_tickets WHERE ${this.among([id])}`));
+      const [[state = "committed"] = []] = rows;
       if (state === "committed") return "gone";
-      if (state === "aborted") return "withdrawn";
-      // Never its connection: a driver may open a new one, on which the handler's writes would commit alone.
-      if (Number(isRunning) === 1) await run(statement(`KILL QUERY ${holder}`)).catch(unlessRefusal);
-      return "held";
+      return state === "aborted" ? "withdrawn" : "held";
     } catch (error) {
       if (isMissingTable(error)) return "gone";
       throw error;
@@ -243,6 +238,21 @@ export class MysqlTickets implements ServerTickets {
   private among(ids: readonly string[]): string {
     return `owner = '${this.options.owner}' AND id IN (${ids.map(ascii).join()})`;
   }
+}
+
+/**
+ * Never ends the part's connection: a driver may open a new one, on which the handler's writes would commit alone.
+ *
+ * @returns whether the part was running a statement
+ */
+async function cancelStatementOf(run: RunStatements, name: string): Promise<boolean> {
+  const holder = `IS_USED_LOCK(${fenceOf(name)})`;
+  const { rows } = await run(
+    statement(`SELECT 1 FROM information_schema.processlist WHERE id = ${holder}
+      AND info NOT LIKE 'XA %' AND info NOT LIKE 'DO RELEASE%'`),
+  );
+  if (rows.length > 0) await run(statement(`KILL QUERY ${holder}`)).catch(unlessRefusal);
+  return rows.length > 0;
 }
 
 /** @returns how many tickets it has ended */

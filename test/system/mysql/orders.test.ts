@@ -1,10 +1,13 @@
-/** Orders with parts on MySQL under all three protocols, beside table rebuilds, and with kills at chosen statements. */
+/** Orders with parts on MySQL under all three protocols, beside table rebuilds and a dump, and with kills at chosen statements. */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { condaPrograms } from "../../support/conda.ts";
 import { inSoak } from "../../support/counts.ts";
-import { isMissing } from "../../support/database-servers.ts";
+import { isMissing, startServer } from "../../support/database-servers.ts";
+import { pageOf } from "../manual/page.ts";
+import { Terminal } from "../manual/terminal.ts";
 import { posting, Shop } from "./shop.ts";
-import type { Side, Stack } from "./side.ts";
+import { REPLICATING, type Side, type Stack } from "./side.ts";
 import type { Moment } from "./wire.ts";
 
 type Victim = "service" | "participant" | "coordinator" | "server" | "primary";
@@ -48,6 +51,26 @@ describe.skipIf(isMissing("mysql"))("no order is lost or doubled, and nothing st
     });
     expect((await primary.sql("shop", "CHECK TABLE line, item")).map((row) => row[3])).toEqual(["OK", "OK"]);
     expect(shop.orders.filter(({ fault, told }) => fault === "none" && told !== "committed")).toEqual([]);
+  });
+
+  test("in a replica that begins with the manual's dump", { timeout: 600_000 }, async () => {
+    const side = shop.sides.django;
+    const copy = await startServer("mysql", { ...REPLICATING, "server-id": 3 });
+    onTestFinished(() => copy.close());
+    await copy.create("shop");
+    const terminal = new Terminal();
+    const at = (tool: string, port: number) =>
+      `${condaPrograms("mysql-client")}/${tool} --no-defaults -uroot -h127.0.0.1 -P${port}`;
+    for (const tool of ["mysql", "mysqldump"]) await terminal.run(`${tool}() { ${at(tool, side.primary.port)} "$@"; }`);
+    const dump = pageOf("docs/use/databases.md#the-binary-log")("mysqldump");
+    await expectWholeDuring(async () => {
+      // The manual says to run them again after a deadlock.
+      await terminal.run(`until (\n${dump}\n); do :; done`);
+    });
+    await copy.sql("", "RESET BINARY LOGS AND GTIDS").catch(() => copy.sql("", "RESET MASTER"));
+    await terminal.run(`${at("mysql", copy.port)} shop < shop.sql`);
+    await side.follow(copy);
+    await side.expectSameAt(copy);
   });
 
   test.for(["go", "django"] as const)("and eight users of %s find, then insert, without a rerun", async (stack) => {

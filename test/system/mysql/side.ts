@@ -19,7 +19,12 @@ const SCHEMA = [
   `INSERT INTO item (id) VALUES ${Array.from({ length: ITEMS }, (_, id) => `(${id})`).join()}`,
 ];
 /** Without TLS the wires can read the statements. */
-const REPLICATING = { "gtid-mode": "ON", "enforce-gtid-consistency": "ON", "tls-version": "" };
+export const REPLICATING = {
+  "gtid-mode": "ON",
+  "enforce-gtid-consistency": "ON",
+  "auto-generate-certs": "OFF",
+  "ssl-cert": "none",
+};
 
 export type Stack = "go" | "django";
 
@@ -90,18 +95,27 @@ export class Side {
     await expect.poll(() => sql("SELECT id FROM item FOR UPDATE SKIP LOCKED")).toHaveLength(ITEMS);
     const refs = (await sql("SELECT ref FROM line")).flat();
     expect(await sql("SELECT sum(sold) FROM item")).toEqual([[String(refs.length)]]);
-    if (this.replica !== null) {
-      const stateOf = async (server: DatabaseServer) => [
-        await server.sql("shop", "CHECKSUM TABLE item, line"),
-        await server.prepared(),
-        await server.sql(
-          "",
-          "SELECT max(last_error_message) FROM performance_schema.replication_applier_status_by_worker HAVING max(last_error_number) > 0",
-        ),
-      ];
-      await expect.poll(() => stateOf(this.replica!), { timeout: 120_000 }).toEqual(await stateOf(this.primary));
-    }
+    if (this.replica !== null) await this.expectSameAt(this.replica);
     return refs.toSorted();
+  }
+
+  async expectSameAt(replica: DatabaseServer): Promise<void> {
+    const errors = "SELECT last_error_message FROM replication_applier_status_by_worker WHERE last_error_number > 0";
+    const stateOf = async (server: DatabaseServer) => [
+      await server.sql("shop", "CHECKSUM TABLE item, line"),
+      await server.prepared(),
+      await server.sql("performance_schema", errors),
+    ];
+    await expect.poll(() => stateOf(replica), { timeout: 120_000 }).toEqual(await stateOf(this.primary));
+  }
+
+  async follow(replica: DatabaseServer): Promise<void> {
+    await replica.sql(
+      "",
+      `CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${this.primary.port}, SOURCE_USER = 'root',
+        SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 100000, GET_SOURCE_PUBLIC_KEY = 1`,
+      "START REPLICA",
+    );
   }
 
   async close(): Promise<void> {
@@ -124,9 +138,7 @@ export class Side {
       "",
       "INSTALL PLUGIN rpl_semi_sync_replica SONAME 'semisync_replica.so'",
       "SET GLOBAL rpl_semi_sync_replica_enabled = 1",
-      `CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${this.primary.port}, SOURCE_USER = 'root',
-        SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, SOURCE_RETRY_COUNT = 100000, GET_SOURCE_PUBLIC_KEY = 1`,
-      "START REPLICA",
     );
+    await this.follow(replica);
   }
 }

@@ -144,6 +144,27 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     await until("the outcome is known", async () => (await other.sql(row.outcome)).join() === "aborted");
   });
 
+  test("a waiting part is cancelled also while FLUSH TABLES waits for it, and holds every other table up", async () => {
+    const { client, name, holder, free } = await site("flushed", { flags: { "times.lockWaitMs": "2000" } });
+    const [db, other, flusher] = [await holder(), await holder(), await holder()];
+    await other.sql("BEGIN", TAKE);
+    await db.sql("SET innodb_lock_wait_timeout = 100000");
+    const tx = await client.begin();
+    const called = tx
+      .on(name)
+      .invite((ticket) => db.part(ticket, TAKE))
+      .catch(String);
+    await waiting();
+    // This session has the table of tickets open when the flush comes.
+    const reader = await holder();
+    const reading = reader.sql("SELECT 1 FROM nemcon_tickets FOR SHARE").catch(String);
+    const waits = () => server().sql("", "TABLE performance_schema.data_lock_waits");
+    await until("the reader waits too", async () => (await waits()).length !== 1);
+    await Promise.all([flusher.sql("FLUSH LOCAL TABLES"), called, reading]);
+    await other.sql("ROLLBACK");
+    expect([(await tx.commit()).kind, await free()]).toEqual(["aborted", "10,10"]);
+  });
+
   test.for([
     [0, 1],
     [1, 0],
