@@ -219,6 +219,7 @@ export class Coordinator {
         send: (to, envelopes) => network.send(to, envelopes),
         isUp,
         abandon: (session, ending) => this.runner.abandon(session, ending),
+        causeAfter: (session, said) => this.interactive.tickets.causeAfter(session, said),
       },
       { idleMs: times.idleMs, resendMs: RESEND_WORK_MS },
     );

@@ -63,6 +63,11 @@ export interface TicketsOptions {
   readonly abandon: (session: Session, cause: Cause) => void;
 }
 
+/** What a holder's failure suggests, and only its participant can confirm: calls that need one session, or a repeated request. */
+type Suspicion =
+  | { readonly kind: "unshared"; readonly participant: NodeId; readonly isOnlyTicket: boolean }
+  | { readonly kind: "second-join"; readonly participant: NodeId };
+
 /** The longest account of a failure that is stored with the outcome, in characters. */
 const FAILURE_LENGTH = 600;
 
@@ -74,6 +79,7 @@ export class Tickets {
   private readonly bySession = new WeakMap<Session, Map<string, GivenTicket>>();
   /** No commit may begin while the participant is asked about a failure. */
   private readonly failures = new WeakMap<Session, Cause>();
+  private readonly suspicions = new WeakMap<Session, Suspicion>();
   /** The branches in which a holder has worked. */
   private readonly shared = new WeakMap<Session, Map<NodeId, SharedBranch>>();
   private readonly turns = new WeakMap<Session, Map<NodeId, LocalTurns>>();
@@ -189,20 +195,26 @@ export class Tickets {
     const last = all.findLast((each) => each.participant === participant);
     const hash = last === undefined || last.state === "given" ? "" : last.hash;
     if (isSharingRequest(failure) && !this.sharing.has(session, participant))
-      session.recast = (said) =>
-        said.participant === participant && (last?.number !== 1 || said.reason === "STATEMENT_REFUSED")
-          ? this.sharing.request(session, said, this.options.serviceOf(participant))
-          : said;
-    // Only the participant sees a second join in its database.
-    else if (reportsRefusedTicket(failure))
-      session.recast = (said) => {
-        const repeat = accidentIn(said.detail);
-        return repeat === null ? said : this.accidents.causeFor(session, this.cause(participant, repeat));
-      };
+      this.suspicions.set(session, { kind: "unshared", participant, isOnlyTicket: last?.number === 1 });
+    else if (reportsRefusedTicket(failure)) this.suspicions.set(session, { kind: "second-join", participant });
     const told = await this.tell(session, { ...about, hash }, { act: "fail", failure }, 0).catch((thrown: unknown) =>
       NemconError.is(thrown) ? null : Promise.reject(thrown as Error),
     );
     return told?.kind === "aborted" ? told : this.abort(session, cause);
+  }
+
+  /** Combines a participant's cause with what the holder of a ticket has reported. */
+  causeAfter(session: Session, said: Cause): Cause {
+    const suspicion = this.suspicions.get(session);
+    if (suspicion === undefined) return said;
+    const { participant } = suspicion;
+    if (suspicion.kind === "second-join") {
+      const repeat = accidentIn(said.detail);
+      return repeat === null ? said : this.accidents.causeFor(session, this.cause(participant, repeat));
+    }
+    const isConfirmed =
+      said.participant === participant && (!suspicion.isOnlyTicket || said.reason === "STATEMENT_REFUSED");
+    return isConfirmed ? this.sharing.request(session, said, this.options.serviceOf(participant)) : said;
   }
 
   /** @throws NemconError TICKET_REFUSED */
