@@ -117,7 +117,7 @@ const ATTEMPTS = 10;
 const FAILED_MS = 100;
 const LONGEST_PAUSE_MS = 30_000;
 /** A shorter wait, such as for a restart, is not told. */
-const UNTOLD_MS = 3_000;
+const WARN_AFTER_MS = 3_000;
 
 /** Errors that end a consumer which has been served before. After others it waits: a node may come back. */
 const hopeless: ReadonlySet<Reason> = new Set<Reason>(["PARTICIPANT_RETIRED", "INVALID_REQUEST", "NOT_AVAILABLE"]);
@@ -353,7 +353,7 @@ export class Consumer<Body> {
   private waits(why: string): void {
     const nowMs = this.ports.time.nowMs();
     this.waiting ??= { sinceMs: nowMs, isTold: false };
-    if (this.waiting.isTold || nowMs - this.waiting.sinceMs < UNTOLD_MS) return;
+    if (this.waiting.isTold || nowMs - this.waiting.sinceMs < WARN_AFTER_MS) return;
     this.waiting.isTold = true;
     this.notice("waits", `${this.name} waits: ${why}`);
   }

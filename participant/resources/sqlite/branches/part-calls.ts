@@ -12,7 +12,7 @@ import { withBusyTimeout, WriteLock } from "../../../../runtime/write-turns/inde
 import { Refusal, refused } from "../../../sql/refusal.ts";
 import { checkComputed, checkOldEntries } from "../parts/computed.ts";
 import { FLUSH_INDEXES } from "../parts/indexes.ts";
-import { directIndexWrite, overwritten, readOut, writeCountOf, type ReadOut } from "../parts/read-out.ts";
+import { directIndexWrite, overwritten, parseCapturedRows, writeCountOf, type ReadOut } from "../parts/read-out.ts";
 import { scriptOf } from "../parts/script.ts";
 import type { HiddenTriggers } from "../prepare/hidden-triggers.ts";
 import { obstacleOf, type Obstacle } from "../prepare/verdict.ts";
@@ -94,7 +94,7 @@ export class PartCalls {
     const { earlier } = part.request;
     if (earlier.rows !== branch.changes.rows && earlier.rows.length + branch.changes.rows.length > 0)
       throw refused("Statements have changed the branch while a request ran in it. Let them run one after the other.");
-    const read = readOut(text, part.request, session.committed);
+    const read = parseCapturedRows(text, part.request, session.committed);
     const { changes } = read;
     const obstacle = obstacleOf(open.lockTable.take(transaction, read.locks));
     if (obstacle !== null) return obstacle;

@@ -31,7 +31,7 @@ export class PartCapture {
   readonly indexes: readonly WatchedIndex[];
   /** Why a write to this file could go unnoticed; null: none can. */
   readonly refusal: string | null;
-  /** Rows that are handed in skip triggers and CHECKs. So they have to show this, which only a reader of the file knows. */
+  /** Submitted rows skip triggers and CHECKs. So they must carry this secret, which proves read access to the file. */
   readonly secret: string = randomUUID();
 
   constructor(db: Database.Database, schema: Schema) {

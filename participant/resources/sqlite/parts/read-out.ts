@@ -62,7 +62,7 @@ export function directIndexWrite({ name }: WatchedIndex): Refusal {
 }
 
 /** @param committed the file as it is now @throws Refusal */
-export function readOut(text: string, request: OpenRequest, committed: Rows): ReadOut {
+export function parseCapturedRows(text: string, request: OpenRequest, committed: Rows): ReadOut {
   const { id, capture, earlier } = request;
   const lines = Map.groupBy(
     text.split(";").map((line) => line.split(":")),

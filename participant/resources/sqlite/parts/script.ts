@@ -37,7 +37,7 @@ export function scriptOf(capture: PartCapture, request: string, earlier: Changes
       // may still be in the file, and need not stop a transaction that never commits.
       "DELETE FROM nemcon_held",
       `INSERT INTO nemcon_part_open (id, has_keys, start) SELECT 1, ${needsKeys ? "foreign_keys" : 1}, 'start:${request}:' || (${WRITE_COUNT}) || ':' || ${capture.marksSql} FROM pragma_foreign_keys`,
-      ...(hasEarlier ? [...puttingBack(capture, earlier), ...flush] : []),
+      ...(hasEarlier ? [...replayEarlierRowsSql(capture, earlier), ...flush] : []),
       `UPDATE nemcon_part_open SET broken = -1, versions = ${capture.versionsSql}`,
     ],
     last: [...flush, READ_OUT],
@@ -45,7 +45,7 @@ export function scriptOf(capture: PartCapture, request: string, earlier: Changes
 }
 
 /** Gives a later call the rows of the earlier ones. Cascades can't be turned off, so the result is read out as well. */
-function puttingBack(capture: PartCapture, { rows, marks, signatures }: Changes): string[] {
+function replayEarlierRowsSql(capture: PartCapture, { rows, marks, signatures }: Changes): string[] {
   const { schema, tables } = capture;
   const changed = tables.filter(({ id }) => signatures.has(id));
   // The rows already have what these triggers did. The rollback restores the dropped triggers.
