@@ -29,8 +29,13 @@ export function ofMariadb(pool: MariadbPool): FoundPool {
       for (const name of SENDERS) {
         const send = pool[name].bind(pool);
         pool[name] = (...given) =>
-          lend()?.then((connection) => connection[name](...given).finally(() => connection.release())) ??
-          send(...given);
+          lend()?.then(async (connection) => {
+            try {
+              return await connection[name](...given);
+            } finally {
+              await connection.release();
+            }
+          }) ?? send(...given);
       }
       const importFile = pool.importFile.bind(pool);
       pool.importFile = (...given) => {

@@ -8,7 +8,7 @@ import { freshDirectory, nemcon, serving } from "../../../cli/nemcon.ts";
 import { saying } from "../../../orm/recording.ts";
 import { ConsoleApi } from "../../../support/console.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
-import { xaHolder } from "../../../support/xa-holder.ts";
+import { xaHolder, type XaHolder } from "../../../support/xa-holder.ts";
 import { ExternalCluster, until } from "../cluster.ts";
 import { sharedServer } from "../enlist/servers.ts";
 import { STOCK, TAKE } from "./site.ts";
@@ -60,7 +60,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     await cluster.serve("a", { database: url, ...ALLOWED });
     await client.query("a", "SELECT 1");
     const sql = (...texts: string[]) => server().sql(database, ...texts);
-    const holder = async (as = user) => {
+    const holder = async (as = user): Promise<XaHolder> => {
       const own = await xaHolder(server().urlOf(database, as));
       onTestFinished(own.close);
       return own;
@@ -97,11 +97,13 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       const [first, second] = [await client.begin(), await client.begin()];
       await first.on("a").invite(async (ticket) => (await holder()).part(ticket, TAKE));
       const waiting = second.on("a").invite(async (ticket) => (await holder()).part(ticket, TAKE));
-      const branches = (id: string) => expect.poll(async () => (await api.transaction(id)).branches, { interval: 200 });
-      await branches(first.id).toMatchObject([
-        { locks: ["IX lock on stock"], waiters: [second.id], waitingSessions: [], locksUnknown: "" },
-      ]);
-      await branches(second.id).toMatchObject([{ waitsFor: [first.id], waiters: [] }]);
+      const branchesOf = (id: string) => async () => (await api.transaction(id)).branches;
+      await expect
+        .poll(branchesOf(first.id), { interval: 200 })
+        .toMatchObject([{ locks: ["IX lock on stock"], waiters: [second.id], waitingSessions: [], locksUnknown: "" }]);
+      await expect
+        .poll(branchesOf(second.id), { interval: 200 })
+        .toMatchObject([{ waitsFor: [first.id], waiters: [] }]);
       await first.abort();
       await waiting;
       await second.abort();
@@ -134,7 +136,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     expect(await free()).toBe("8,10");
   });
 
-  test("a participant with rights on single tables gets the table from doctor's remedy, and survives its loss", async () => {
+  test("with rights on single tables, doctor's remedy makes the table, and a revoked right stops only parts", async () => {
     const { cluster, client, sql, joinsSoon, free, finding } = await started("narrow", partRights("narrow"));
     await cluster.stop("a");
     const tables = ["stock", "nemcon_marks", "nemcon_nodes"];
