@@ -17,7 +17,7 @@ final class LoanedStatement implements InvocationHandler {
   private final Database database;
   private final LoanedConnection loan;
   private final Connection connection;
-  private final Database.DriverStatement statement;
+  private final DriverStatement statement;
   private final boolean isPrepared;
 
   /** The texts that its next execution sends. */

@@ -17,7 +17,7 @@ import java.util.Map;
  * A statement on MySQL. It keeps the values of its parameters, for the guard's query and for a
  * query that has to be prepared again with shared locks.
  */
-final class MySqlStatement implements Database.DriverStatement {
+final class MySqlStatement implements DriverStatement {
   private static final int LOCK_NOWAIT = 3572;
 
   /** One text to send, with the calls that bind its values by their index. */

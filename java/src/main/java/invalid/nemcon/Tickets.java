@@ -6,7 +6,7 @@ import org.springframework.transaction.support.TransactionTemplate;
 
 /**
  * Joins one piece of work with a ticket that has not come by HTTP. It is for Hibernate with a
- * {@code JpaTransactionManager}.
+ * {@code JpaTransactionManager}, on PostgreSQL.
  *
  * <pre>{@code
  * var tickets = new Tickets(transactions, jdbc, entities);
