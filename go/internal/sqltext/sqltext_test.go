@@ -54,3 +54,12 @@ func FuzzReadAcceptsAnyText(f *testing.F) {
 	}
 	f.Fuzz(func(_ *testing.T, sql string) { Read(sql) })
 }
+
+func FuzzReadOnMySQLAcceptsAnyText(f *testing.F) {
+	for _, sql := range []string{"UPDATE t SET", "UPDATE IGNORE SET a = ?", "WITH a AS (TABLE b) UPDATE t SET a = 1 LIMIT 1",
+		"SELECT (SELECT a FROM t) FROM u UNION (TABLE v)", "ROLLBACK TO", "/*!", "/*", "'\\", "`", "--", "))", ";;"} {
+		f.Add(sql, "")
+		f.Add(sql, "ANSI_QUOTES,NO_BACKSLASH_ESCAPES")
+	}
+	f.Fuzz(func(_ *testing.T, sql, sqlMode string) { MySQLIn(sqlMode).Read(sql) })
+}

@@ -151,7 +151,9 @@ export function describeOnMysql(name: string, stack: Stack, more: (site: Site) =
     testStatements(stack, site);
     testTickets(stack, site);
     more(site);
-    describe("under its sidecar", () => testCaller(stack, site));
+    describe("under its sidecar", () => {
+      testCaller(stack, site);
+    });
   });
 }
 
@@ -179,7 +181,9 @@ export async function rival({ server, sql }: Site, ...statements: string[]) {
   const waiters = () => sql("SELECT 1 FROM performance_schema.data_lock_waits LIMIT 1");
   return {
     run: (text: string) => session.query(text),
-    isAwaited: () => expect.poll(waiters, { interval: 5 }).toHaveLength(1),
+    async isAwaited() {
+      await expect.poll(waiters, { interval: 5 }).toHaveLength(1);
+    },
   };
 }
 
