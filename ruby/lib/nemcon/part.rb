@@ -110,8 +110,8 @@ module Nemcon
       raise @failure if @failure
 
       refuse("The request's connection was used in another thread.") unless Thread.current == @thread
-      check_open
       refuse("#{sql.unsupported} can't be sent under a ticket.") if sql.unsupported
+      check_open
       execute(sql, binds, &send)
     end
 
