@@ -7,7 +7,7 @@ export type MariadbSend = (sql: string | object, values?: unknown) => Promise<un
 export const SENDERS = ["query", "execute", "batch"] as const;
 export type MariadbSender = (typeof SENDERS)[number];
 
-export interface MariadbConnection extends Record<MariadbSender, MariadbSend> {
+export interface PooledMariadbConnection extends Record<MariadbSender, MariadbSend> {
   release(): Promise<void>;
   destroy(): void;
   on(event: "error", listener: (error: unknown) => void): unknown;
@@ -16,7 +16,7 @@ export interface MariadbConnection extends Record<MariadbSender, MariadbSend> {
 
 export interface MariadbPool extends Record<MariadbSender, MariadbSend> {
   readonly closed: boolean;
-  getConnection(): Promise<MariadbConnection>;
+  getConnection(): Promise<PooledMariadbConnection>;
   importFile(...given: unknown[]): Promise<void>;
   end(): unknown;
   toString(): string;

@@ -14,7 +14,7 @@ import {
   type ServerTickets,
   type SqlServerOptions,
 } from "../sql-common/server.ts";
-import { ascii, deletionOf, type RowKey } from "./marks.ts";
+import { ascii, deletionOf, type OwnedRow } from "./marks.ts";
 import { hex, preparedNames } from "./own-branches.ts";
 import { mayCancelOthers, RENEW_RIGHTS, ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
 import {
@@ -54,7 +54,7 @@ export class MysqlTickets implements ServerTickets {
   private lookedMs = Number.NEGATIVE_INFINITY;
   /** The parts that a look has found prepared with a free fence, and that nobody has tried to end since. */
   private readonly handedOver = new Set<string>();
-  private ended: { readonly rows: readonly RowKey[]; readonly listedMs: number } | null = null;
+  private ended: { readonly rows: readonly OwnedRow[]; readonly listedMs: number } | null = null;
 
   constructor({ owner, warn, hasParts = false }: SqlServerOptions, isMysql: () => boolean) {
     this.options = { owner, warn };
@@ -187,7 +187,7 @@ export class MysqlTickets implements ServerTickets {
     const name = partName(this.options.owner, id);
     this.handedOver.delete(name);
     // This comes first, since the table of tickets may wait behind a dump's FLUSH TABLES, which waits for the part.
-    if (await cancelStatementOf(run, name)) return "held";
+    if (await cancelStatementOf(this.withLatestRights(run), name)) return "held";
     try {
       if ((await abortUnlocked(run, this.among([id]))) > 0) return "withdrawn";
       const { rows } = await run(statement(`SELECT state FROM nemcon_tickets WHERE ${this.among([id])}`));

@@ -1,6 +1,6 @@
 /** The pool of the package mariadb. */
 
-import { mariadbLimitOf, SENDERS, type MariadbConnection, type MariadbPool } from "../../../packages/mariadb.ts";
+import { mariadbLimitOf, SENDERS, type PooledMariadbConnection, type MariadbPool } from "../../../packages/mariadb.ts";
 import { currentScope } from "../../core/context.ts";
 import { XA_DIALECT } from "../../routes/xa/driver.ts";
 import { refuseWrapped } from "./driver-pools.ts";
@@ -13,7 +13,7 @@ export function ofMariadb(pool: MariadbPool): FoundPool {
     dialect: XA_DIALECT,
     size: () => sizeOf(mariadbLimitOf(pool)),
     take,
-    give: (connection, isBroken) => void (connection as MariadbConnection)[isBroken ? "destroy" : "release"](),
+    give: (connection, isBroken) => void (connection as PooledMariadbConnection)[isBroken ? "destroy" : "release"](),
     isEnded: () => pool.closed,
     intercept: (lending) => {
       refuseWrapped(pool, "getConnection");
@@ -23,7 +23,7 @@ export function ofMariadb(pool: MariadbPool): FoundPool {
         const noting = (): Promise<void> => (lending.release(connection, false), release());
         return Object.assign(connection, { release: noting, end: noting, close: noting });
       };
-      const lend = (): Promise<MariadbConnection> | null => lending.lend(takeWatched) as ReturnType<typeof lend>;
+      const lend = (): Promise<PooledMariadbConnection> | null => lending.lend(takeWatched) as ReturnType<typeof lend>;
       pool.getConnection = () => lend() ?? take();
       // The pool's own methods borrow below `getConnection`.
       for (const name of SENDERS) {

@@ -4,7 +4,7 @@ import { EventEmitter } from "node:events";
 
 import { factsOf, mysql, type Dialect } from "../../../../runtime/sql/index.ts";
 import { propertyOf } from "../../../endings.ts";
-import { SENDERS, type MariadbConnection, type MariadbSender } from "../../../packages/mariadb.ts";
+import { SENDERS, type PooledMariadbConnection, type MariadbSender } from "../../../packages/mariadb.ts";
 import { isOfPrisma, noteQueryOfOperation, WITHOUT_EXTENSION } from "../../../packages/prisma.ts";
 import { currentScope } from "../../core/context.ts";
 import type { DriverStatement, Loan, PoolDriver, StatementMeaning } from "../../core/ports.ts";
@@ -16,9 +16,9 @@ export const XA_DIALECT = "mariadb with promises";
 
 export interface XaStatement extends DriverStatement {
   /** Makes the call with another text. */
-  runAs(connection: MariadbConnection, text: string): Promise<unknown>;
+  runAs(connection: PooledMariadbConnection, text: string): Promise<unknown>;
   /** Runs a query with the call's values, once for each set of a batch. @returns whether any has found a row */
-  finds(connection: MariadbConnection, query: string): Promise<boolean>;
+  finds(connection: PooledMariadbConnection, query: string): Promise<boolean>;
 }
 
 const WRITE_IN_READ_ONLY = 1792;
@@ -31,19 +31,23 @@ export const xaDriver: PoolDriver = {
   dialect: mysql(),
   standIn,
   setReadOnly: (connection, isReadOnly) =>
-    (connection as MariadbConnection).query(`SET SESSION TRANSACTION READ ${isReadOnly ? "ONLY" : "WRITE"}`),
+    (connection as PooledMariadbConnection).query(`SET SESSION TRANSACTION READ ${isReadOnly ? "ONLY" : "WRITE"}`),
   isRefusedWrite: (error) => propertyOf(error, "errno") === WRITE_IN_READ_ONLY,
 };
 
 /** Runs a query of nemcon's own, and gives each value as text, whatever options the service has set. */
-export async function xaTextRows(connection: MariadbConnection, sql: string, values?: unknown[]): Promise<string[][]> {
+export async function xaTextRows(
+  connection: PooledMariadbConnection,
+  sql: string,
+  values?: unknown[],
+): Promise<string[][]> {
   const typeCast = (field: { string(): string | null }): string => field.string() ?? "";
   const options = { sql, rowsAsArray: true, nestTables: false, namedPlaceholders: false, metaAsArray: false, typeCast };
   return (await connection.query(options, values)) as string[][];
 }
 
 function standIn(loan: Loan): object {
-  const real = loan.connection as MariadbConnection;
+  const real = loan.connection as PooledMariadbConnection;
   const scope = currentScope();
   const send = (method: MariadbSender, config: string | object, values?: unknown): Promise<unknown> => {
     const statement = statementOf(method, config, values, dialects.get(real) ?? xaDriver.dialect);
@@ -101,7 +105,7 @@ function statementOf(method: MariadbSender, config: string | object, given: unkn
     meaning,
     values: Array.isArray(values) ? values : [],
     runAs,
-    runOn: (connection) => runAs(connection as MariadbConnection, text),
+    runOn: (connection) => runAs(connection as PooledMariadbConnection, text),
     finds: async (connection, sql) => {
       const isBatch = method === "batch" && Array.isArray(values) && values.every((each) => each instanceof Object);
       const send = connection[method === "query" ? "query" : "execute"].bind(connection);

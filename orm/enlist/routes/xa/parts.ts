@@ -4,14 +4,14 @@ import { NemconError } from "../../../../runtime/errors/index.ts";
 import { mysql, type IsolationName } from "../../../../runtime/sql/index.ts";
 import { hashOfTicket, isSharedTicket } from "../../../../runtime/values/index.ts";
 import { propertyOf } from "../../../endings.ts";
-import type { MariadbConnection } from "../../../packages/mariadb.ts";
+import type { PooledMariadbConnection } from "../../../packages/mariadb.ts";
 import { pollDecision } from "../../core/decision.ts";
 import { markOutage } from "../../core/outage.ts";
 import type { Lender, PartRoute } from "../../core/ports.ts";
 import type { EnlistedPool, TransactionScope } from "../../core/scope-ports.ts";
 import { markUnverified } from "../../core/unverified.ts";
 import type { Gate } from "../../gate/gate.ts";
-import { GatedPool } from "../../gate/gated-pool.ts";
+import { GatedPool } from "../gated-pool.ts";
 import { invalid, type EnlistOptions } from "../../options.ts";
 import { dialects, xaTextRows } from "./driver.ts";
 import { XaRoute } from "./route.ts";
@@ -57,7 +57,7 @@ export class XaParts implements EnlistedPool {
         "TICKET_REFUSED",
         "The calls of this transaction share a database session, which a part on MySQL can't join. Take its participant out of the option shared.",
       );
-    const connection = (await this.pool.take(scope)) as MariadbConnection;
+    const connection = (await this.pool.take(scope)) as PooledMariadbConnection;
     const onError = (error: unknown): void => void scope.fail(markOutage(error));
     connection.on("error", onError);
     const run = async (list: string): Promise<void> => {
@@ -118,13 +118,13 @@ export class XaParts implements EnlistedPool {
   }
 
   private async ask(query: string): Promise<string[][]> {
-    const connection = (await this.lender.take()) as MariadbConnection;
+    const connection = (await this.lender.take()) as PooledMariadbConnection;
     return xaTextRows(connection, query).finally(() => this.lender.give(connection, false));
   }
 }
 
 /** @throws NemconError unless the ticket is unused */
-async function readTicket(connection: MariadbConnection, ticket: string): Promise<string[]> {
+async function readTicket(connection: PooledMariadbConnection, ticket: string): Promise<string[]> {
   const [row] = await xaTextRows(connection, TICKET, [hashOfTicket(ticket)]).catch(async (thrown: unknown) => {
     if (String(await xaTextRows(connection, "SELECT VERSION()")).includes("MariaDB"))
       throw invalid(

@@ -8,7 +8,7 @@ import {
   type Dialect,
 } from "../../../../runtime/sql/index.ts";
 import { propertyOf } from "../../../endings.ts";
-import type { MariadbConnection } from "../../../packages/mariadb.ts";
+import type { PooledMariadbConnection } from "../../../packages/mariadb.ts";
 import { conflict } from "../../core/conflict.ts";
 import { markOutage } from "../../core/outage.ts";
 import type { DriverStatement, PartRoute } from "../../core/ports.ts";
@@ -17,7 +17,7 @@ import type { XaStatement } from "./driver.ts";
 
 export interface XaRouteOptions extends Pick<PartRoute, "isolation" | "hasCommitted" | "end"> {
   readonly scope: TransactionScope;
-  readonly connection: MariadbConnection;
+  readonly connection: PooledMariadbConnection;
   readonly dialect: Dialect;
   /** The tables that are not InnoDB's, in lower case. */
   readonly unsafeTables: readonly string[];
@@ -33,7 +33,7 @@ const DEADLOCKS: ReadonlySet<unknown> = new Set([1213, 1614]);
 export class XaRoute implements PartRoute {
   readonly isolation: PartRoute["isolation"];
   readonly refusesOtherLevels = true;
-  readonly connection: MariadbConnection;
+  readonly connection: PooledMariadbConnection;
   readonly hasCommitted: PartRoute["hasCommitted"];
   readonly end: PartRoute["end"];
   private readonly options: XaRouteOptions;

@@ -4,7 +4,7 @@ import { NemconError } from "../../../runtime/errors/index.ts";
 import type { Lender } from "../core/ports.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
-import { EXHAUSTED_MS, Gate } from "./gate.ts";
+import { EXHAUSTED_MS, Gate } from "../gate/gate.ts";
 
 export class GatedPool {
   readonly gate: Gate;
