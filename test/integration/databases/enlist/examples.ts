@@ -9,8 +9,8 @@ import type { Untyped } from "./servers.ts";
 export const sharedExamples = (): string[] =>
   [
     "docs/reference/joined-requests.md#work-after-the-decision#failures-with-a-status-below-500",
-    "docs/reference/joined-requests.md#clients-that-batch-calls#keeping-tickets-private",
-    "orm/README.md#lazy-results#shutting-down#sentry",
+    "docs/reference/joined-requests.md#keeping-tickets-private",
+    "orm/README.md#clients-that-batch-calls#lazy-results#shutting-down#sentry",
     "examples/recipes/caches.md",
     "examples/recipes/locks.md#in-node",
     "docs/use/messaging.md#sending#consuming",

@@ -5,6 +5,7 @@ import { describe, expect, test } from "vitest";
 import type { Transaction } from "../../../../client/index.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import type { TicketRow } from "../../../support/xa-holder.ts";
+import { pageOf } from "../../../system/manual/page.ts";
 import { until } from "../cluster.ts";
 import { sharedSites, STOCK, TAKE } from "./site.ts";
 
@@ -30,6 +31,15 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     expect(await server().prepared()).toHaveLength(1);
     expect((await tx[end]()).kind).toBe(outcome);
     expect([await free(), await db.sql(row.outcome)]).toEqual([left, [[outcome]]]);
+  });
+
+  test("the query of the packages' page finds a ticket's row", async () => {
+    const { client, name, sql } = await site("documented");
+    const query = pageOf("docs/internals/packages.md#joining-and-ending")("nemcon_tickets");
+    const tx = await client.begin();
+    const [row = []] = await tx.on(name).invite((ticket) => sql(query.replace("?", `'${ticket}'`)));
+    await tx.abort();
+    expect([row[0], row[1], row.at(-1)]).toEqual(["unused", expect.stringContaining("XA START"), "REPEATABLE-READ"]);
   });
 
   test("the statements mean the same under other settings, and take no snapshot", async () => {

@@ -9,6 +9,7 @@ import { saying } from "../../../orm/recording.ts";
 import { ConsoleApi } from "../../../support/console.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { xaHolder, type XaHolder } from "../../../support/xa-holder.ts";
+import { pageOf } from "../../../system/manual/page.ts";
 import { ExternalCluster, until } from "../cluster.ts";
 import { sharedServer } from "../enlist/servers.ts";
 import { STOCK, TAKE } from "./site.ts";
@@ -45,6 +46,15 @@ async function takeThroughCoordinator(client: Client, name: string): Promise<str
 describe.skipIf(isMissing("mysql"))("on MySQL", () => {
   const server = sharedServer("mysql");
   const nothingPrepared = () => until("nothing is prepared", async () => (await server().prepared()).length === 0);
+
+  test("the manual's check finds an ordinary server fit", async () => {
+    await server().create("examined");
+    const [, , ...words] = pageOf("docs/use/databases.md#parts-on-mysql")("doctor").trim().split(" ");
+    const finding = await doctor(
+      ...words.map((word) => (word.startsWith("mysql:") ? server().urlOf("examined") : word)),
+    );
+    expect(finding.verdict).toBe("ok");
+  });
 
   /** @param grants of the participant's user, who is named after the database; default: it is the administrator */
   async function started(database: string, grants?: readonly string[]) {

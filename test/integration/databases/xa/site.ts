@@ -24,7 +24,8 @@ export function sharedSites(kind: ServerKind) {
     });
     const settled = () =>
       until("nothing is prepared", async () => served.isIdle() && (await server().prepared()).length === 0);
-    onTestFinished(() => settled().finally(served.close));
+    onTestFinished(() => served.close());
+    onTestFinished(settled);
     const holder = async (user = "root", at = name) => {
       const own = await xaHolder(server().urlOf(at, user));
       onTestFinished(own.close);
