@@ -197,7 +197,7 @@ describe.skipIf(isMissing("mysql") || FRAMEWORKS.some(isFrameworkMissing))("a pa
       const ending = beginning.map(() => "TRY COMMIT");
 
       /** The handler catches the error of a statement that waits for the rival's row, and writes on. */
-      async function interrupt(by: (session: number) => string, failure: RegExp): Promise<void> {
+      async function expectFailureBy(by: (session: number) => string, failure: RegExp): Promise<void> {
         // InnoDB ends a deadlock at the transaction that has changed less.
         const ballast = `INSERT INTO booking VALUES ${Array.from({ length: 50 }, () => "(1, 1)").join()}`;
         await asRival("BEGIN", ballast, "UPDATE stock SET free = 0 WHERE id = 2");
@@ -209,9 +209,10 @@ describe.skipIf(isMissing("mysql") || FRAMEWORKS.some(isFrameworkMissing))("a pa
         await expectFailure(request, failure);
       }
 
-      test("a deadlock fails the part", () => interrupt(() => "UPDATE stock SET free = 0 WHERE id = 1", /^CONFLICT/));
-      test("a cancelled statement fails the part", () => interrupt((id) => `KILL QUERY ${id}`, /70100/));
-      test("a cut connection fails the part", () => interrupt((id) => `KILL ${id}`, /^RESOURCE_FAILED/));
+      test("a deadlock fails the part", () =>
+        expectFailureBy(() => "UPDATE stock SET free = 0 WHERE id = 1", /^CONFLICT/));
+      test("a cancelled statement fails the part", () => expectFailureBy((id) => `KILL QUERY ${id}`, /70100/));
+      test("a cut connection fails the part", () => expectFailureBy((id) => `KILL ${id}`, /^RESOURCE_FAILED/));
     });
 
     test("a connection that is cut between two statements is not replaced", async () => {
