@@ -1,7 +1,7 @@
 /** What parts need of a server and of the participant's user. Without it the participant serves, and no service can join. */
 
 import { Refusal } from "../../sql/refusal.ts";
-import { statement, type Finding, type RunStatements } from "../sql-common/server.ts";
+import { ServerRefusal, statement, type Finding, type RunStatements } from "../sql-common/server.ts";
 import { lockWaitsOf } from "./inspect.ts";
 import { LOCKED_TICKETS } from "./lock-waits.ts";
 
@@ -11,6 +11,7 @@ export const TICKETS_TABLE = `CREATE TABLE IF NOT EXISTS nemcon_tickets (
   first TEXT NOT NULL, last TEXT NOT NULL, abandon TEXT NOT NULL, outcome TEXT NOT NULL, unsafe_tables MEDIUMTEXT NOT NULL,
   PRIMARY KEY (owner, id), KEY (hash)) ENGINE = InnoDB CHARACTER SET utf8mb4`.replaceAll(/\s+/g, " ");
 
+const TABLE_DENIED = 1142;
 const USES = [
   "SELECT 1 FROM nemcon_tickets WHERE FALSE",
   "INSERT INTO nemcon_tickets SELECT * FROM nemcon_tickets WHERE FALSE",
@@ -64,14 +65,30 @@ export async function ticketNeedsOf(run: RunStatements, isMysql: boolean): Promi
     `GRANT SELECT, UPDATE (state) ON ${schema}.nemcon_tickets TO USER`,
     `GRANT INSERT ON ${schema}.nemcon_marks TO USER`,
     ...((await mayCancelOthers(run)) ? [] : [`GRANT CONNECTION_ADMIN ON *.* TO ${user}`]),
+    ...((await seesAllTables(run, "here")) ? [] : [`GRANT SELECT ON ${schema}.* TO ${user}`]),
   ];
   const when = hasTable ? "" : " after the participant's start";
   const detail = `services join by XA as ${user}. For a service with another user, run${when}: ${forOthers.join("; ")};`;
   return { finding: { name: "tickets", verdict: "ok", detail }, hasTable };
 }
 
-/** Whether this session may cancel the statements of other users. */
-export async function mayCancelOthers(run: RunStatements): Promise<boolean> {
+/** Whether this session may cancel other users' statements, and knows which of their tables are not InnoDB's. */
+export async function servesOthers(run: RunStatements): Promise<boolean> {
+  return (await mayCancelOthers(run)) && seesAllTables(run, "here");
+}
+
+/** The catalog hides a table from a user without a right on it. Only a user who may read them all learns that one is missing. */
+export async function seesAllTables(run: RunStatements, where: "here" | "everywhere"): Promise<boolean> {
+  try {
+    await run(statement(`SELECT 1 FROM ${where === "here" ? "" : "nemcon_missing."}nemcon_missing`));
+    return true;
+  } catch (error) {
+    if (error instanceof ServerRefusal) return error.errorNumber !== TABLE_DENIED;
+    throw error;
+  }
+}
+
+async function mayCancelOthers(run: RunStatements): Promise<boolean> {
   const grants = (await run(statement("SHOW GRANTS"))).rows.flat().map(String);
   return grants.some((grant) => /\b(ALL PRIVILEGES|SUPER|CONNECTION_ADMIN)\b.* ON \*\.\*/.test(grant));
 }

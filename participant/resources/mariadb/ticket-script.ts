@@ -16,9 +16,9 @@ export const START = "XA START";
 export interface TicketSetting {
   /** The value of `PLACE` for the participant. */
   readonly place: string;
-  /** The value of `USER_NAME` for the only user whose statements the participant may cancel; null: it may cancel all. */
+  /** The value of `USER_NAME` for the only user who may join; null: the participant has the rights to serve all. */
   readonly user: string | null;
-  /** Whether the server has a table whose writes no rollback undoes. */
+  /** Whether a service may reach a table whose writes no rollback undoes. */
   readonly hasUnsafeTables: boolean;
 }
 
@@ -29,6 +29,8 @@ export interface TicketScript {
   readonly abandon: string;
   readonly outcome: string;
 }
+
+type Condition = readonly [sql: string, textIfFalse: string];
 
 export const partName = (owner: string, id: string): string => `nc1:${owner}:${id}`;
 
@@ -65,7 +67,7 @@ export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTabl
   const row = `owner = '${owner}' AND id = ${ascii(id)}`;
   const hasFence = `IS_USED_LOCK(${fence}) <=> CONNECTION_ID()`;
   const state = `SELECT state FROM nemcon_tickets WHERE ${row}`;
-  const refusal = failureUnless([
+  const ofConnection: readonly Condition[] = [
     [`${PLACE} = ${place}`, "this ticket is for another server or database"],
     ["@@xa_detach_on_prepare", "the connection needs xa_detach_on_prepare = ON"],
     // After a crash MySQL rolls back a prepared transaction that its binary log lacks.
@@ -75,14 +77,19 @@ export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTabl
       : [
           [
             `${USER_NAME} = '${user}'`,
-            "join as the user of the participant, or grant that user CONNECTION_ADMIN",
+            "join as the user of the participant, or run the grants for another user that nemcon doctor prints",
           ] as const,
         ]),
+  ];
+  const refusal = failureUnless([
+    ...ofConnection,
     [`${hasFence} AND (${state} FOR SHARE) <=> 'committed'`, "this ticket is in use, used or over"],
   ]);
+  // A ticket that an unfit connection had used would look like a repeated request.
+  const isFit = ofConnection.map(([condition]) => condition).join(" AND ");
   const first = [
     // This commits alone, so the ticket stays used after a rollback. Only the session that has used it gets the fence.
-    `UPDATE nemcon_tickets SET state = IF(GET_LOCK(${fence}, 0), 'joined', state) WHERE ${row} AND state = 'unused' AND ${PLACE} = ${place}`,
+    `UPDATE nemcon_tickets SET state = IF(GET_LOCK(${fence}, 0), 'joined', state) WHERE ${row} AND state = 'unused' AND ${isFit}`,
     `${numberOf(id) === 1 ? START : startBesideOthers(owner, transactionOf(id), numberOf(id))} ${branch}`,
     `UPDATE nemcon_tickets SET state = 'committed' WHERE ${row} AND state = 'joined' AND ${hasFence}`,
     `INSERT INTO nemcon_marks VALUES ('${owner}', COALESCE(${refusal}, ${hex(id)}))`,
@@ -104,7 +111,7 @@ export function scriptOf(owner: string, id: string, { place, user, hasUnsafeTabl
  * An expression that is NULL if all conditions hold, and otherwise fails with the text of the first that does not.
  * SIGNAL has no condition outside a stored program, and this function quotes a bad argument of up to 128 characters.
  */
-function failureUnless(conditions: readonly (readonly [condition: string, text: string])[]): string {
+function failureUnless(conditions: readonly Condition[]): string {
   const cases = conditions.map(([condition, text]) => `WHEN NOT (${condition}) THEN 'nemcon: ${text}'`);
   return `UUID_TO_BIN(CASE ${cases.join(" ")} END)`;
 }

@@ -16,7 +16,7 @@ import {
 } from "../sql-common/server.ts";
 import { ascii, deletionOf, type OwnedRow } from "./marks.ts";
 import { hex, preparedNames } from "./own-branches.ts";
-import { mayCancelOthers, RENEW_RIGHTS, ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
+import { RENEW_RIGHTS, seesAllTables, servesOthers, ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
 import {
   fenceOf,
   partName,
@@ -66,7 +66,7 @@ export class MysqlTickets implements ServerTickets {
     return this.setting !== null;
   }
 
-  /** For statements that need the right PROCESS. */
+  /** For statements that need a right on the whole server or database. */
   withLatestRights(run: RunStatements): RunStatements {
     return this.hasLackedRights ? (...statements) => run(...RENEW_RIGHTS, ...statements) : run;
   }
@@ -96,10 +96,12 @@ export class MysqlTickets implements ServerTickets {
     await run(statement(REVEAL_HOLDERS));
     const elsewhere = `EXISTS (SELECT 1 ${UNSAFE_TABLES} NOT IN (DATABASE(), ${SYSTEM_SCHEMAS}))`;
     const [[place, user, hasUnsafe] = []] = (await run(statement(`SELECT ${PLACE}, ${USER_NAME}, ${elsewhere}`))).rows;
+    const isForAll = await servesOthers(this.withLatestRights(run));
+    this.hasLackedRights ||= !isForAll;
     this.setting = {
       place: String(place),
-      user: (await mayCancelOthers(run)) ? null : String(user),
-      hasUnsafeTables: Number(hasUnsafe) === 1,
+      user: isForAll ? null : String(user),
+      hasUnsafeTables: Number(hasUnsafe) === 1 || (isForAll && !(await seesAllTables(run, "everywhere"))),
     };
     this.lookedMs = Number.NEGATIVE_INFINITY;
   }
@@ -143,9 +145,11 @@ export class MysqlTickets implements ServerTickets {
 
   private async lookAgain(run: RunStatements): Promise<void> {
     if (this.setting === null) await this.setUp(run);
-    else if (this.setting.user !== null && (await mayCancelOthers(run))) await this.setUp(run);
+    else if (this.setting.user !== null && (await servesOthers(this.withLatestRights(run)))) await this.setUp(run);
     if (this.setting === null) return;
-    const { rows } = await run(statement(`SELECT LOWER(table_name) ${UNSAFE_TABLES} = DATABASE()`));
+    const { rows } = await this.withLatestRights(run)(
+      statement(`SELECT LOWER(table_name) ${UNSAFE_TABLES} = DATABASE()`),
+    );
     [this.unsafeTables, this.lookedMs] = [rows.flat().map(String), performance.now()];
   }
 

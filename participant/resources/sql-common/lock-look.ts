@@ -33,7 +33,7 @@ export const NO_WAITS: LockReport = { kind: "lock-report", waitsFor: [], waitsFo
 const OWN_LOCK: BranchFailure = {
   reason: "STATEMENT_REFUSED",
   detail:
-    "The transaction waits for its own earlier call, which has locked the same row. Change the row in one call only, or let the calls share a session. In any language, the called service can send its SQL through the coordinator after POST /v1/transactions/join (docs/reference/tickets.md#without-the-library). With enlist, give it the options client and participant, or in Python a sidecar (docs/use/calls.md#flows).",
+    "The transaction waits for its own earlier call, which has locked the same row. Change the row in one call only, or let the calls share a session. In any language, the called service can send its SQL through the coordinator after POST /v1/transactions/join (docs/reference/tickets.md#without-the-library). On PostgreSQL, give enlist the options client and participant, or Python a sidecar (docs/use/calls.md#flows).",
 };
 const DEADLOCK: BranchFailure = {
   reason: "CONFLICT",

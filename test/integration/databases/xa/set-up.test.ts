@@ -176,7 +176,8 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       "GRANT CONNECTION_ADMIN ON *.* TO 'two'@'%'",
     ]);
     await sql(...grants.slice(0, 2));
-    expect(await takeInPart("service")).toContain("grant that user CONNECTION_ADMIN");
+    expect(await takeInPart("service")).toContain("the grants for another user");
+    expect(await sql("SELECT state FROM nemcon_tickets WHERE state = 'joined'")).toEqual([]);
     expect([await takeInPart(), await free()]).toEqual(["committed", "9,10"]);
     await sql(...grants.slice(2));
     await joinsSoon("service");
@@ -193,6 +194,38 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     await until("the outcome is known", async () => (await db.sql(row.outcome)).join() === "aborted");
     await expect(db.sql("UPDATE nemcon_tickets SET first = ''")).rejects.toThrow("denied");
     expect(await free()).toBe("8,10");
+  });
+
+  test("a service with another user joins only once the participant sees the engines of its tables", async () => {
+    const { cluster, client, sql, holder, takeInPart, joinsSoon, finding } = await started(
+      "blind",
+      partRights("blind"),
+    );
+    await cluster.stop("a");
+    await server().create("beyond", "CREATE TABLE far (n int) ENGINE = MyISAM");
+    await sql(
+      "CREATE TABLE audit (n int) ENGINE = MyISAM",
+      "REVOKE ALL ON blind.* FROM blind",
+      ...["marks", "nodes", "tickets"].map((table) => `GRANT ALL ON nemcon_${table} TO blind`),
+      "GRANT CONNECTION_ADMIN ON *.* TO blind",
+      "CREATE USER sighted",
+      ...["blind", "beyond"].map((database) => `GRANT ALL ON ${database}.* TO sighted`),
+    );
+    await cluster.serve("a");
+    expect(await takeInPart("sighted")).toContain("the grants for another user");
+    const grant = statementsAfter("another user", await finding()).at(-1) ?? "";
+    expect(grant).toBe("GRANT SELECT ON `blind`.* TO 'blind'@'%'");
+    await sql(grant);
+    await joinsSoon("sighted");
+    const db = await holder("sighted");
+    const outcome = client.transact((tx) =>
+      tx.on("a").invite(async (ticket) => {
+        expect((await db.read(ticket))?.unsafe_tables).toBe("audit");
+        await db.part(ticket, "INSERT INTO beyond.far VALUES (1)");
+      }),
+    );
+    await expect(outcome).rejects.toThrow("whose engine is not InnoDB");
+    await cluster.settled();
   });
 
   test("with xa_detach_on_prepare = OFF it serves, and doctor's remedy lets services join", async () => {
