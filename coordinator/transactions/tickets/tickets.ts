@@ -70,6 +70,8 @@ type Suspicion =
 
 /** The longest account of a failure that is stored with the outcome, in characters. */
 const FAILURE_LENGTH = 600;
+const WITHOUT_ROW =
+  " If the service joins on its own connection to MySQL, the participant needs --parts allowed, and the rights that nemcon doctor names.";
 
 export class Tickets {
   readonly sharing = new SessionSharing();
@@ -184,15 +186,16 @@ export class Tickets {
   /** Aborts the transaction, since work under a ticket has failed. The participant is asked first: it may know why. */
   async fail(session: Session, about: Pick<GivenTicket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
     const { participant } = about;
-    const failure = withoutTickets(how).slice(0, FAILURE_LENGTH).toWellFormed();
+    const all = [...(this.bySession.get(session)?.values() ?? [])];
+    const last = all.findLast((each) => each.participant === participant);
+    const hasNoRow = reportsRefusedTicket(how) && last?.state === "given" && !last.joinsInSql;
+    const failure = withoutTickets(how).slice(0, FAILURE_LENGTH).toWellFormed() + (hasNoRow ? WITHOUT_ROW : "");
     const accident = accidentIn(failure);
     const cause = this.cause(participant, `The call with its ticket failed: ${accident ?? failure}`);
     if (accident !== null) return this.abort(session, this.accidents.causeFor(session, cause));
     // Only the holder's connection is told of a serialization failure, so the participant has nothing to add.
     if (reportsConflict(failure)) return this.abort(session, { ...cause, reason: "CONFLICT" });
     this.failures.set(session, cause);
-    const all = [...(this.bySession.get(session)?.values() ?? [])];
-    const last = all.findLast((each) => each.participant === participant);
     const hash = last === undefined || last.state === "given" ? "" : last.hash;
     if (isSharingRequest(failure) && !this.sharing.has(session, participant))
       this.suspicions.set(session, { kind: "unshared", participant, isOnlyTicket: last?.number === 1 });

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import type { Transaction } from "../../../../client/index.ts";
+import { NemconError, type Transaction } from "../../../../client/index.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import type { TicketRow } from "../../../support/xa-holder.ts";
 import { pageOf } from "../../../system/manual/page.ts";
@@ -284,5 +284,17 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     const { client, name, free, sql } = await site("plain", { flags: { parts: "refused" } });
     await client.transact((tx) => tx.on(name).invite((ticket) => client.join(ticket, (own) => own.on(name).sql(TAKE))));
     expect([await free(), await sql("SHOW TABLES LIKE 'nemcon_tickets'")]).toEqual(["9,10", []]);
+  });
+
+  test("a ticket that is refused for want of the setting names that setting", async () => {
+    const refuse = () => Promise.reject(new NemconError("TICKET_REFUSED", "It is unknown."));
+    const detailWith = async (parts: string) => {
+      const { client, name } = await site(`hint_${parts}`, { flags: { parts } });
+      const tx = await client.begin();
+      await expect(tx.on(name).invite(refuse)).rejects.toThrow();
+      return JSON.stringify(await tx.commit());
+    };
+    expect(await detailWith("refused")).toContain("--parts allowed");
+    expect(await detailWith("allowed")).not.toContain("--parts");
   });
 });
