@@ -18,8 +18,9 @@ final class Connection extends PDO
 
     public function prepare(string $query, array $options = []): PDOStatement|false
     {
-        $class = [Statement::class, [$this->driver, $query]];
-        return $this->pdo->prepare($this->driver->translate($query), [PDO::ATTR_STATEMENT_CLASS => $class] + $options);
+        $text = $this->driver->translate($query);
+        $options = [PDO::ATTR_STATEMENT_CLASS => [Statement::class, [$this->driver, $query]]] + $options;
+        return $this->driver->failingOnOutage(fn () => $this->pdo->prepare($text, $options));
     }
 
     public function exec(string $statement): int|false

@@ -44,9 +44,19 @@ abstract class Driver
     {
         $sql = $this->check($text);
         if ($savepoint = $sql->savepoint()) {
-            return tap($send(), fn () => $this->part->noteSavepoint(...$savepoint));
+            return tap($this->failingOnOutage($send), fn () => $this->part->noteSavepoint(...$savepoint));
         }
         return $this->execute($sql, $send, $statement);
+    }
+
+    /** A lost connection has to fail the part, since only then the proxy runs the request again. */
+    public function failingOnOutage(Closure $send): mixed
+    {
+        try {
+            return $send();
+        } catch (PDOException $error) {
+            throw Errors::isOutage($error) ? $this->part->fail($error) : $error;
+        }
     }
 
     public function beginLocal(): void

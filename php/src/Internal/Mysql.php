@@ -20,7 +20,8 @@ final class Mysql extends Driver
 {
     private const TICKET_QUERY = 'SELECT state, first, last, abandon, unsafe_tables, @@transaction_isolation, '
         . '@@sql_mode, @@autocommit, CONNECTION_ID() FROM nemcon_tickets WHERE hash = SHA2(%s, 256)';
-    private const NO_TICKETS_ERRORS = [1142, 1143, 1146];
+    private const DENIED_ERRORS = [1142, 1143];
+    private const NO_TICKETS_ERRORS = [...self::DENIED_ERRORS, 1146];
     private const CANCELLED_ERROR = 1317;
     private const WITHIN_XA_ERROR = 1399;
     private const TICKET_IN_USE_ERROR = 1440;
@@ -111,7 +112,7 @@ final class Mysql extends Driver
             return 'DO 0';
         }
         // Without a ticket the query would have a new snapshot, with the writes of those who had the request's locks.
-        if (!$this->isBehindLocks() || !$sql->readsSnapshot()) {
+        if (!$this->hasLocks || !$this->hasOldSnapshot() || !$sql->readsSnapshot()) {
             return $text;
         }
         if ($operator = $sql->setOperator()) {
@@ -146,6 +147,10 @@ final class Mysql extends Driver
         if ($statement && $statement->queryString === $sql->text && $this->translate($sql->text) !== $sql->text) {
             $this->part->refuse('A query that was prepared before a write or a lock would read an old snapshot. '
                 . 'Prepare it again, or use a connection whose isolation is read committed.');
+        }
+        if ($this->hasOldSnapshot() && $sql->locksPartOfJoin()) {
+            $this->part->refuse('A join with FOR UPDATE OF or FOR SHARE OF would read its other tables from an old '
+                . 'snapshot. Lock all its tables, or use the isolation level read committed.');
         }
         $this->noteTransactionStart();
         $sql->characteristics() && $this->noteCharacteristics($sql->characteristics());
@@ -206,8 +211,8 @@ final class Mysql extends Driver
                     . 'The service needs MySQL, PostgreSQL, or the join through the coordinator.');
             }
             in_array(self::numberOf($error), self::NO_TICKETS_ERRORS, true) || throw $error;
-            throw new Failure("TICKET_REFUSED The service can't read nemcon_tickets. "
-                . 'The participant needs parts: allowed, and nemcon doctor names missing rights.');
+            throw new Failure("TICKET_REFUSED The service can't read nemcon_tickets. The participant needs "
+                . "parts: allowed, and nemcon doctor names missing rights. MySQL says: {$error->errorInfo[2]}");
         }
     }
 
@@ -221,6 +226,10 @@ final class Mysql extends Driver
         } catch (PDOException $error) {
             if (self::numberOf($error) === self::TICKET_IN_USE_ERROR) {
                 throw new Failure('TICKET_REFUSED This ticket is in use.');
+            }
+            if (in_array(self::numberOf($error), self::DENIED_ERRORS, true)) {
+                $this->part->refuse('The service lacks a right, and nemcon doctor names missing rights. '
+                    . "MySQL says: {$error->errorInfo[2]}");
             }
             $hasCause = preg_match("/nemcon: ([^']*)/", $error->getMessage(), $found);
             throw $hasCause ? new Failure("$reason $found[1]") : $error;
@@ -246,10 +255,10 @@ final class Mysql extends Driver
         }
     }
 
-    private function isBehindLocks(): bool
+    private function hasOldSnapshot(): bool
     {
         $isSnapshotOld = $this->isInLocalTransaction ? $this->isSnapshotOld : $this->hasSnapshot;
-        return $this->hasLocks && $isSnapshotOld && $this->level === 'REPEATABLE-READ';
+        return $isSnapshotOld && $this->level === 'REPEATABLE-READ';
     }
 
     /** @param list<string> $list */

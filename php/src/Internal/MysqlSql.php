@@ -134,6 +134,12 @@ final class MysqlSql extends Sql
         return $this->isAny(...self::QUERY_VERBS) && !$this->namesCatalog() && $this->unlockedBlocks();
     }
 
+    /** Whether a locking clause with OF may leave some tables of its query block to the snapshot. */
+    public function locksPartOfJoin(): bool
+    {
+        return array_filter($this->blocks, fn (Block $block) => $block->locksPartOfJoin()) !== [];
+    }
+
     public function setOperator(): ?string
     {
         return strtoupper(current(array_intersect(Block::SET_OPERATORS, $this->words))) ?: null;

@@ -19,13 +19,16 @@ module Nemcon
         if conflict?(error)
           Failure.new("CONFLICT The request has lost a conflict.")
         elsif outage?(error)
-          Failure.new("RESOURCE_FAILED The request has no connection to its database.")
+          outage
         elsif state&.start_with?("NC")
           Failure.new("#{state == "NC004" ? "INVALID_REQUEST" : "TICKET_REFUSED"} #{error.message[/nemcon: (.*)/, 1]}")
         else
           Failure.new("OPERATION_FAILED The request failed with #{state || error.class}.")
         end
       end
+
+      # Its reason tells the caller that a retry may succeed.
+      def outage = Failure.new("RESOURCE_FAILED The request has no connection to its database.")
 
       def outage?(error)
         kinds = [ActiveRecord::ConnectionNotEstablished]

@@ -9,7 +9,8 @@ module Nemcon
                    "@@autocommit FROM nemcon_tickets WHERE hash = SHA2('%s', 256)"
     # The application's own options for results must not change what the gem reads.
     PLAIN_ROWS = { as: :array, cast: false, stream: false, async: false }.freeze
-    NO_TICKETS_ERRORS = [1142, 1143, 1146].freeze
+    DENIED_ERRORS = [1142, 1143].freeze
+    NO_TICKETS_ERRORS = [*DENIED_ERRORS, 1146].freeze
     CANCELLED_ERROR = 1317
     TICKET_IN_USE_ERROR = 1440
     ROW_HELD_ERROR = 3572
@@ -17,6 +18,8 @@ module Nemcon
     # Lets the part begin its transaction by itself, and choose the text of a query.
     module Adapter
       def begin_db_transaction = (super if !nemcon_part || transaction_open?)
+
+      def active? = nemcon_part ? nemcon_part.watch_ping { super } : super
 
       def execute(text, ...) = super(nemcon_text(text), ...)
 
@@ -44,6 +47,12 @@ module Nemcon
       return sql.with_shared_locks unless sql.set_operator
 
       refuse("#{sql.set_operator} after a write or a lock needs the isolation level read committed.")
+    end
+
+    # A ping raises no error, and a connection that it finds lost looks as if the handler had closed it.
+    def watch_ping
+      was_open = open?
+      yield.tap { |is_alive| @failure ||= Errors.outage if was_open && !(is_alive && open?) }
     end
 
     def statement(text, binds)
@@ -95,8 +104,8 @@ module Nemcon
       end
       raise unless NO_TICKETS_ERRORS.include?(e.error_number)
 
-      raise Failure, "TICKET_REFUSED The service can't read nemcon_tickets. " \
-                     "The participant needs parts: allowed, and nemcon doctor names missing rights."
+      raise Failure, "TICKET_REFUSED The service can't read nemcon_tickets. The participant needs parts: allowed, " \
+                     "and nemcon doctor names missing rights. MySQL says: #{e.message}"
     end
 
     # @param reason of a failure that the participant's statements name themselves
@@ -107,6 +116,9 @@ module Nemcon
     rescue Mysql2::Error => e
       raise Failure, "TICKET_REFUSED This ticket is in use." if e.error_number == TICKET_IN_USE_ERROR
 
+      if DENIED_ERRORS.include?(e.error_number)
+        refuse("The service lacks a right, and nemcon doctor names missing rights. MySQL says: #{e.message}")
+      end
       cause = e.message.b[/nemcon: ([^']*)/, 1] or raise
       raise Failure, "#{reason} #{cause}"
     end
@@ -140,15 +152,17 @@ module Nemcon
       @is_next_read_only = false
     end
 
-    def behind_locks?
-      @has_locks && @row.level == "REPEATABLE-READ" && (outside_local_transaction? ? @has_snapshot : @is_snapshot_old)
+    def behind_locks? = @has_locks && old_snapshot?
+
+    def old_snapshot?
+      (outside_local_transaction? ? @has_snapshot : @is_snapshot_old) && @row.level == "REPEATABLE-READ"
     end
 
     def execute(sql, binds)
       return note_characteristics(sql.characteristics) if sql.characteristics
 
       check_writes(sql) if sql.writes?
-      refuse("The gem nemcon-rails can't add locks in this version of Rails.") if behind_locks? && sql.reads_snapshot?
+      check_reads(sql) if old_snapshot?
       guard(sql, binds) if @has_read && @row.level != "SERIALIZABLE"
       yield
     ensure
@@ -163,6 +177,14 @@ module Nemcon
       list.filter_map { _1[/\Aisolation level (.*)/, 1] }.each { check_isolation(_1) }
       @is_next_read_only = list.include?("read only") || (@is_read_only && !list.include?("read write"))
       nil
+    end
+
+    def check_reads(sql)
+      refuse("The gem nemcon-rails can't add locks in this version of Rails.") if @has_locks && sql.reads_snapshot?
+      return unless sql.locks_part_of_join?
+
+      refuse("A join with FOR UPDATE OF or FOR SHARE OF would read its other tables from an old snapshot. " \
+             "Lock all its tables, or use the isolation level read committed.")
     end
 
     def check_writes(sql)

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative "sql/assignments"
+require_relative "sql/block"
 require_relative "sql/keywords"
 require_relative "sql/lexer"
 require_relative "sql/mysql"

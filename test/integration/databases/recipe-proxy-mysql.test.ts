@@ -1,7 +1,7 @@
 /** Rails and Laravel on MySQL, each under its sidecar and behind its proxy, as the caller and as the callee. */
 
 import { randomUUID } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { commandOf, FRAMEWORKS, isFrameworkMissing, type Framework } from "../../orm/frameworks/launch.ts";
@@ -98,4 +98,39 @@ describe.skipIf(isMissing("mysql") || FRAMEWORKS.some(isFrameworkMissing))("an o
       await expect.poll(() => mysql.prepared()).toEqual([]);
     },
   );
+
+  describe.for(FRAMEWORKS)("whose connection to the database is lost at %s", (caller) => {
+    /** A step that deletes the file if it exists, and then has the server close the request's connection. */
+    const cutOnce = (file: string): string =>
+      caller === "rails"
+        ? `EVAL id = db.select_value("SELECT CONNECTION_ID()")
+          if File.exist?("${file}") && File.delete("${file}")
+            Mysql2::Client.new(db.raw_connection.query_options).then { _1.query("KILL #{id}"); _1.close }
+          end`
+        : `EVAL $id = app('db')->getPdo()->query('SELECT CONNECTION_ID()')->fetchColumn();
+          if (file_exists('${file}') && unlink('${file}')) {
+            (new PDO('mysql:host=127.0.0.1;port=${mysql.port}', 'root'))->exec("KILL $id");
+          }`;
+    const byDriver = caller === "rails" ? "EVAL db.active?" : "EVAL app('db')->getPdo()->prepare('SELECT 1');";
+
+    test.for([
+      ["the end of the request", [], []],
+      ["a statement", [], ["SELECT 1"]],
+      ["a statement whose error is caught", [], ["TRY SELECT 1"]],
+      ["a statement in a local transaction", ["BEGIN"], ["SELECT 1", "COMMIT"]],
+      ["the beginning of a local transaction", [], ["BEGIN", "SELECT 1", "COMMIT"]],
+      ["the end of a local transaction", ["BEGIN"], ["COMMIT"]],
+      ["a savepoint", [], ["SAVEPOINT own"]],
+      ["a call of the driver", [], [byDriver]],
+    ] as const)("runs again and commits once, if %s meets the loss", async ([, before, after]) => {
+      const key = randomUUID();
+      const file = join(folderOf(caller), key);
+      writeFileSync(file, "");
+      expect([await order(caller, key, ...before, cutOnce(file), ...after), existsSync(file)], logs()).toEqual([
+        200,
+        false,
+      ]);
+      await expectAtBoth(key, { rows: 1, messages: 1, hooks: ["AFTER COMMIT 1", "ON ABORT"] });
+    });
+  });
 });

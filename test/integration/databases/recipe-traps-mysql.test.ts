@@ -224,7 +224,7 @@ describe.skipIf(isMissing("mysql") || FRAMEWORKS.some(isFrameworkMissing))("a pa
           app('db.factory')->make(config('database.connections.second') + ['driver' => 'mysql', 'host' => '127.0.0.1',
             'port' => ${server().port}, 'username' => DB::getConfig('username'), 'database' => ''])->getPdo()->exec("KILL $id");`,
       });
-      await expectFailure(joined(WRITE, cut, LATER_WRITE, LATER_WRITE), /^RESOURCE_FAILED|with its connection/);
+      await expectFailure(joined(WRITE, cut, LATER_WRITE, LATER_WRITE), /^RESOURCE_FAILED/);
     });
 
     describe.runIf(setting.env?.["PERSISTENT"])("on a persistent connection", () => {
@@ -306,6 +306,31 @@ describe.skipIf(isMissing("mysql") || FRAMEWORKS.some(isFrameworkMissing))("a pa
       expect([answers[0], answers[3], answers[4]]).toEqual([{ value: 20 }, { value: 3 }, { rows: [["1"]] }]);
     });
 
+    test.for([
+      "SELECT 1 FROM room r JOIN stock s ON s.id = r.id FOR UPDATE OF r",
+      "SELECT 1 FROM room r STRAIGHT_JOIN stock s FOR SHARE OF r NOWAIT",
+      "SELECT 1 FROM room r USE INDEX FOR ORDER BY (), stock s FOR UPDATE OF r",
+      "SELECT 1 FROM ((room r, stock s)) FOR UPDATE OF r",
+      "SELECT 1 FROM (SELECT id FROM stock) s, room r FOR UPDATE OF r",
+      "SELECT 1 FROM ((SELECT 1 FROM room r, stock s) FOR UPDATE OF r) t",
+      "SELECT (SELECT count(*) FROM room r, stock s FOR UPDATE OF r)",
+    ])("%s is refused only once the snapshot is old", async (sql) => {
+      const read = "SELECT free FROM stock";
+      await expectFailure(joined(read, `TRY ${sql}`), /^INVALID_REQUEST .*FOR UPDATE OF.*read committed/);
+      expect(await joined("BEGIN", read, sql, "COMMIT"), application().log()).toMatchObject({ outcome: "committed" });
+    });
+
+    test("an old snapshot allows a lock with OF on a single table, and a join that locks all its tables", async () => {
+      const request = joined(
+        "SELECT free FROM stock",
+        "SELECT STRAIGHT_JOIN id, free FROM stock s WHERE id IN (1, 2) ORDER BY id, free LIMIT 0, 1 FOR UPDATE OF s",
+        "SELECT id FROM stock s USE INDEX FOR JOIN () ORDER BY id, free FOR SHARE OF s",
+        "SELECT id FROM stock s WHERE EXISTS (SELECT 1 FROM room a, room b) FOR UPDATE OF s",
+        "SELECT 1 FROM room r, stock s FOR UPDATE",
+      );
+      expect(await request, application().log()).toMatchObject({ outcome: "committed" });
+    });
+
     test.runIf(setting.framework === "laravel")("a statement that was prepared without a lock is refused", () => {
       const code = `$query = DB::getPdo()->prepare('SELECT free FROM stock'); $query->execute(); $query->fetchAll();
         DB::table('seen')->insert(['n' => 1]); $query->execute();`;
@@ -325,7 +350,17 @@ describe.skipIf(isMissing("mysql") || FRAMEWORKS.some(isFrameworkMissing))("a pa
 
     test("in a database whose participant lacks the setting parts", async () => {
       await server().create(`bare${framework}`);
-      expect(await failureOn(server().urlOf(`bare${framework}`))).toMatch(/^TICKET_REFUSED .* parts: allowed/);
+      const failure = await failureOn(server().urlOf(`bare${framework}`));
+      expect(failure).toMatch(/^TICKET_REFUSED .* parts: allowed.*nemcon_tickets' doesn't exist/);
+    });
+
+    test.for([
+      ["seen", /^TICKET_REFUSED .*nemcon doctor.*SELECT command denied .*nemcon_tickets/],
+      ["nemcon_tickets", /^INVALID_REQUEST .*nemcon doctor.*INSERT command denied .*nemcon_marks/],
+    ] as const)("with the server's error, for a user who has rights only on %s", async ([table, failure]) => {
+      const user = `${framework}_${table}`;
+      await asRival(`CREATE USER ${user}`, `GRANT SELECT, UPDATE ON ${table} TO ${user}`);
+      expect(await failureOn(server().urlOf("traps", user))).toMatch(failure);
     });
 
     test("on a connection without autocommit", async () => {

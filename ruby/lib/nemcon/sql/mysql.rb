@@ -10,14 +10,7 @@ module Nemcon
       MODIFIERS = %w[low_priority high_priority delayed quick ignore into].freeze
       LOCK_FUNCTION = /\A(get_lock|release_lock|release_all_locks)\z/
       CATALOGS = %w[information_schema performance_schema].freeze
-      SET_OPERATORS = %w[union except intersect].freeze
       CHARACTERISTIC = /\A(isolation level \w+( \w+)?|read only|read write)\z/
-
-      # A query block, or what else stands in one pair of parentheses. `last` is the index of its last token.
-      Block = Struct.new(:outer, :is_query, :has_tables, :has_lock, :last) do
-        # The clause may follow the parentheses around the block.
-        def locked? = has_lock || (outer && !outer.is_query && outer.locked?)
-      end
 
       # @param modes [Array<String>] the connection's sql_mode
       def initialize(text, modes = [])
@@ -87,7 +80,10 @@ module Nemcon
       # Whether it is a query that reads the application's rows from the snapshot.
       def reads_snapshot? = query? && !catalog? && unlocked_blocks.any?
 
-      def set_operator = (@words & SET_OPERATORS).first&.upcase
+      # Whether a locking clause with OF may leave some tables of its query block to the snapshot.
+      def locks_part_of_join? = blocks.any?(&:locks_part_of_join?)
+
+      def set_operator = (@words & Block::SET_OPERATORS).first&.upcase
 
       # The text with a locking clause for each query block that has none, since a clause reaches only its own block.
       def with_shared_locks
@@ -126,30 +122,9 @@ module Nemcon
         range.map { _1 > range.begin && @places[_1 - 1].end < @places[_1].begin ? " #{source(_1)}" : source(_1) }.join
       end
 
-      def unlocked_blocks = blocks.select { _1.has_tables && !_1.locked? }
+      def unlocked_blocks = blocks.select(&:reads_without_lock?)
 
-      def blocks
-        @blocks ||= begin
-          open = [Block.new]
-          @words.each_index.map { read_block(open, _1) }.uniq(&:object_id)
-        end
-      end
-
-      # Returns the block to which the token belongs.
-      def read_block(open, at)
-        block = open.last
-        case @words[at]
-        when "(" then open << Block.new(block)
-        when ")" then open.pop if block.outer
-        when *SET_OPERATORS then open[-1] = Block.new(block.outer)
-        when "select" then block.is_query = true
-        when "table" then block.is_query = block.has_tables = true
-        when "from" then block.has_tables ||= block.is_query && @words[at + 1] != "dual"
-        when "for" then block.has_lock ||= %w[update share].include?(@words[at + 1])
-        when "lock" then block.has_lock = true
-        end
-        open.last.tap { _1.last = at }
-      end
+      def blocks = @blocks ||= Block.all_in(@words)
     end
   end
 end
