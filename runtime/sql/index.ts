@@ -6,7 +6,7 @@ export { likelyDialectOf, mysql, postgres, sqlite } from "./dialects.ts";
 export { factsOf, type StatementFacts } from "./facts.ts";
 export { lostUpdateIn, UnlockedReads, WITHOUT_WAITING } from "./guard.ts";
 export { levelComment, levelRequestIn } from "./level-request.ts";
-export { lockingQueryFor, withSharedLocks } from "./mysql-locks.ts";
+export { lockingQueryFor, locksJoinByName, withSharedLocks } from "./mysql-locks.ts";
 export { withNamesQuoted } from "./names.ts";
 export { notifyArgumentsIn } from "./notify.ts";
 export { isHarmlessSetting, settingChanges } from "./settings.ts";

@@ -1,4 +1,4 @@
-/** Makes queries that lock, from statements of MariaDB and MySQL. */
+/** Reads and adds the locking clauses in statements of MariaDB and MySQL. */
 
 import { assignmentsAt } from "./assignments.ts";
 import { withNamesQuoted } from "./names.ts";
@@ -58,4 +58,47 @@ export function withSharedLocks(query: string, dialect: Dialect): string | null 
 
 function newBlock(): QueryBlock {
   return { readsTable: false, isQuery: false, isLocking: false, isCatalog: false };
+}
+
+/** A statement, or what stands in one pair of parentheses. */
+interface Group {
+  isQuery: boolean;
+  /** Whether a comma or a JOIN leads to a further table. */
+  isInTables: boolean;
+  isJoin: boolean;
+}
+
+const AFTER_TABLES = ["WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT", "INTO", "OF"];
+
+/** Whether a query block reads several tables and has a locking clause with OF, which may leave some without a lock. */
+export function locksJoinByName(query: string, dialect: Dialect): boolean {
+  const tokens = withNamesQuoted(dialect.tokensOf(query), dialect);
+  const around: Group[] = [];
+  let group: Group = { isQuery: false, isInTables: false, isJoin: false };
+  for (const [at, token] of tokens.entries()) {
+    const before = tokens[at - 1];
+    // An index hint has FOR JOIN, FOR ORDER BY or FOR GROUP BY.
+    if (isWord(before, "FOR")) continue;
+    if (isWord(token, "OF") && isWord(before, "UPDATE", "SHARE") && group.isJoin) return true;
+    if (isSymbol(token, "(")) {
+      const isTable = isJoiner(before) || isWord(before, "FROM") || (isSymbol(before, "(") && !group.isQuery);
+      around.push(group);
+      group = { isQuery: false, isInTables: group.isInTables && isTable, isJoin: false };
+    } else if (isSymbol(token, ")")) {
+      const inner = group;
+      group = around.pop() ?? inner;
+      const holdsTables = inner.isInTables && !inner.isQuery;
+      // A locking clause after parentheses belongs to the query within them.
+      const holdsWholeQuery = !group.isQuery && !group.isInTables;
+      group.isJoin ||= inner.isJoin && (holdsTables || holdsWholeQuery);
+    } else if (isWord(token, "SELECT")) group = { isQuery: true, isInTables: false, isJoin: false };
+    else if (isWord(token, "FROM")) group.isInTables = group.isQuery;
+    else if (isWord(token, ...AFTER_TABLES)) group.isInTables = false;
+    else group.isJoin ||= group.isInTables && isJoiner(token);
+  }
+  return false;
+}
+
+function isJoiner(token: Token | undefined): boolean {
+  return isSymbol(token, ",") || isWord(token, "JOIN", "STRAIGHT_JOIN");
 }

@@ -20,8 +20,9 @@ type XaLender = Lender & { isEnded?(): boolean };
 
 const TICKET = `SELECT state, first, last, abandon, outcome, unsafe_tables, @@transaction_isolation, @@sql_mode
   FROM nemcon_tickets WHERE hash = ?`;
-/** The table is missing, or the user may not read it. */
-const NO_TICKETS: ReadonlySet<unknown> = new Set([1142, 1143, 1146]);
+/** The user lacks a right on a table, or on a column. */
+const NO_RIGHT: ReadonlySet<unknown> = new Set([1142, 1143]);
+const NO_TABLE = 1146;
 const NAME_IN_USE = 1440;
 const USED = "nemcon: this ticket is in use, used, over, or not for this database";
 
@@ -79,16 +80,12 @@ export class XaParts implements EnlistedPool {
         () => give(true),
       );
     const failing =
-      (reason: "TICKET_REFUSED" | "INVALID_REQUEST") =>
+      (explain: (thrown: unknown) => unknown) =>
       async (thrown: unknown): Promise<never> => {
         await rollBack();
-        const why =
-          propertyOf(thrown, "errno") === NAME_IN_USE
-            ? USED
-            : /nemcon: [^']*/.exec(String(propertyOf(thrown, "sqlMessage")))?.[0];
-        throw why === undefined ? thrown : new NemconError(reason, why);
+        throw explain(thrown);
       };
-    await run(first).catch(failing("TICKET_REFUSED"));
+    await run(first).catch(failing(failureOfFirst));
     const dialect = mysql(sqlMode);
     dialects.set(connection, dialect);
     return new XaRoute({
@@ -98,7 +95,7 @@ export class XaParts implements EnlistedPool {
       isolation: level.toLowerCase().replace("-", " ") as IsolationName,
       unsafeTables: unsafeTables.split("\n"),
       hasGuard: this.options.guard ?? true,
-      end: () => (scope.failure === null ? run(last).then(() => give(false), failing("INVALID_REQUEST")) : rollBack()),
+      end: () => (scope.failure === null ? run(last).then(() => give(false), failing(failureOfLast)) : rollBack()),
       hasCommitted: () => this.hasCommitted(outcome),
     });
   }
@@ -130,14 +127,39 @@ async function readTicket(connection: PooledMariadbConnection, ticket: string): 
       throw invalid(
         "MariaDB can lose the commit of a part, so the package mariadb and Prisma can't join there. Use MySQL or PostgreSQL, or an ORM over mysql2.",
       );
-    if (!NO_TICKETS.has(propertyOf(thrown, "errno"))) throw thrown;
+    const number = propertyOf(thrown, "errno");
+    if (number !== NO_TABLE && !NO_RIGHT.has(number)) throw thrown;
     throw new NemconError(
       "TICKET_REFUSED",
-      "The service finds no table nemcon_tickets. Its participant needs the setting parts: allowed, and nemcon doctor names missing rights.",
+      `The service can't read its ticket. Its participant needs the setting parts: allowed, and nemcon doctor names missing rights. MySQL says: ${serverTextOf(thrown)}`,
     );
   });
   if (row === undefined) throw markUnverified(new NemconError("TICKET_REFUSED", USED));
   // A repeated request must get a 5xx. After a 4xx its caller could commit the work of the first request.
   if (row[0] !== "unused") throw new NemconError("TICKET_REFUSED", USED);
   return row;
+}
+
+function failureOfFirst(thrown: unknown): unknown {
+  const number = propertyOf(thrown, "errno");
+  if (NO_RIGHT.has(number))
+    return invalid(
+      `The service's user may not join, and nemcon doctor names missing rights. MySQL says: ${serverTextOf(thrown)}`,
+    );
+  const cause = number === NAME_IN_USE ? USED : participantsCauseIn(thrown);
+  return cause === undefined ? thrown : new NemconError("TICKET_REFUSED", cause);
+}
+
+function failureOfLast(thrown: unknown): unknown {
+  const cause = participantsCauseIn(thrown);
+  return cause === undefined ? thrown : invalid(cause);
+}
+
+/** The participant's statements refuse by provoking an error that quotes the cause. */
+function participantsCauseIn(thrown: unknown): string | undefined {
+  return /nemcon: [^']*/.exec(serverTextOf(thrown))?.[0];
+}
+
+function serverTextOf(thrown: unknown): string {
+  return String(propertyOf(thrown, "sqlMessage"));
 }

@@ -2,6 +2,7 @@
 
 import {
   lockingQueryFor,
+  locksJoinByName,
   lostUpdateIn,
   UnlockedReads,
   withSharedLocks,
@@ -27,6 +28,7 @@ export interface XaRouteOptions extends Pick<PartRoute, "isolation" | "hasCommit
 const LOCAL = "SAVEPOINT nemcon_local";
 /** The data dictionary is read on the transaction's snapshot too. */
 const TAKES_SNAPSHOT = /^(CALL|SHOW|DESCRIBE|DESC|EXPLAIN)$/;
+const FORBIDDEN_IN_XA = 1399;
 const WOULD_WAIT = 3572;
 const DEADLOCKS: ReadonlySet<unknown> = new Set([1213, 1614]);
 
@@ -103,34 +105,46 @@ export class XaRoute implements PartRoute {
   }
 
   private async send(statement: XaStatement): Promise<unknown> {
-    const { scope, unsafeTables, hasGuard } = this.options;
+    const { scope, dialect, unsafeTables, hasGuard } = this.options;
     const { facts } = statement;
     const unsafe = facts.writes.find((table) => unsafeTables.includes(table));
     if (unsafe !== undefined)
       throw scope.refuse(
         `The table ${unsafe} is not InnoDB's, so no rollback would undo a write. Run ALTER TABLE ${unsafe} ENGINE = InnoDB.`,
       );
-    const text = this.seeingLatest(statement);
+    const isPartlyLocked = facts.isQuery && facts.names.has("of") && locksJoinByName(statement.text, dialect);
+    const text = this.seeingLatest(statement, isPartlyLocked);
+    const readsWithoutLock = isPartlyLocked || (facts.writes.length === 0 && facts.reads.length > 0);
     const overwritten = this.unlockedReads.note(facts);
-    this.hasSnapshot ||= TAKES_SNAPSHOT.test(facts.verb) || (facts.writes.length === 0 && facts.reads.length > 0);
+    this.hasSnapshot ||= TAKES_SNAPSHOT.test(facts.verb) || readsWithoutLock;
     this.hasLocked ||= facts.verb === "CALL" || facts.writes.length > 0 || facts.hasLockingClause;
     try {
       if (overwritten !== null && hasGuard && this.isolation !== "serializable")
         await this.guard(statement, overwritten);
       return await statement.runAs(this.connection, text);
     } catch (thrown) {
+      if (propertyOf(thrown, "errno") === FORBIDDEN_IN_XA)
+        throw scope.refuse(
+          "A procedure would end the part's transaction, as COMMIT and DDL do. Take that statement out of it, or call it in a request without a ticket.",
+        );
       this.failIfLost(thrown);
       throw thrown;
     }
   }
 
   /** Code that has taken a lock expects its next read to see what the last holder wrote. */
-  private seeingLatest({ text, facts }: XaStatement): string {
-    const isStale = this.isolation === "repeatable read" && this.isSnapshotOld && this.hasLocked;
+  private seeingLatest({ text, facts }: XaStatement, isPartlyLocked: boolean): string {
+    const { scope, dialect } = this.options;
+    const expectsLatest = this.hasLocked || facts.hasLockingClause;
+    const isStale = this.isolation === "repeatable read" && this.isSnapshotOld && expectsLatest;
     if (!isStale || !facts.isQuery || facts.verb === "SHOW") return text;
-    const locking = withSharedLocks(text, this.options.dialect);
+    if (isPartlyLocked)
+      throw scope.refuse(
+        "A join with FOR UPDATE OF or FOR SHARE OF would read its other tables from the request's old snapshot. Give the pool the isolation level read committed, or leave out OF.",
+      );
+    const locking = withSharedLocks(text, dialect);
     if (locking !== null) return locking;
-    throw this.options.scope.refuse(
+    throw scope.refuse(
       "A UNION, EXCEPT or INTERSECT after a write or a lock would read the request's old snapshot. Give the pool the isolation level read committed.",
     );
   }

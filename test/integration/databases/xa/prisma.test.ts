@@ -82,7 +82,7 @@ function sharedShops(kind: "mysql" | "mariadb") {
 }
 
 describe.skipIf(isMissing("mysql"))("on MySQL", () => {
-  const { shop, waiting } = sharedShops("mysql");
+  const { server, shop, waiting } = sharedShops("mysql");
 
   const WORK: Record<string, (prisma: Untyped) => Promise<unknown>> = {
     "single operations": async (prisma) => [await take(prisma), await sell(prisma, "a")],
@@ -249,7 +249,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
   });
 
   test("what a part can't do aborts by name, also if the handler hides the error", async () => {
-    const setUp = ["CREATE TABLE log (id int PRIMARY KEY) ENGINE = MyISAM"];
+    const setUp = ["CREATE TABLE log (id int PRIMARY KEY) ENGINE = MyISAM", "CREATE PROCEDURE settle() COMMIT"];
     const { prisma, bare, joined, state, sql } = await shop("refusals", { setUp });
     const at = (isolationLevel: string) => () =>
       prisma.$transaction((db: Untyped) => db.sale.count(), { isolationLevel });
@@ -269,6 +269,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       [raw("DO GET_LOCK('a', 0)"), "GET_LOCK"],
       [raw("DO RELEASE_ALL_LOCKS()"), "RELEASE_ALL_LOCKS"],
       [raw("DO 1; COMMIT"), "several statements"],
+      [raw("CALL settle()"), "procedure"],
       [raw("SELECT id FROM stock UNION SELECT id FROM sale"), "UNION"],
     ];
     for (const [work, words] of refusals)
@@ -278,6 +279,86 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       ]);
     expect([await state(), await sql("TABLE log")]).toEqual(["10,10", []]);
     expect(await joined("commit", at("RepeatableRead"))).toEqual(["committed", 0]);
+  });
+
+  test("a join that locks its tables by name is refused once the snapshot is old, and a single table is not", async () => {
+    const { prisma, joined } = await shop("named_locks");
+    const [read, query] = ["SELECT id FROM sale", (text: string) => prisma.$queryRawUnsafe(text)];
+    const inTurn = async (db: Untyped, ...texts: string[]) => {
+      for (const text of texts) await db.$queryRawUnsafe(text);
+    };
+    for (const text of [
+      "SELECT count(*) FROM stock s LEFT JOIN sale ON TRUE FOR UPDATE OF s",
+      "SELECT count(*) FROM stock s USE INDEX FOR ORDER BY (PRIMARY), sale FOR SHARE OF s",
+      "SELECT (SELECT count(*) FROM (stock s, stock other) FOR UPDATE OF s NOWAIT)",
+      "(SELECT count(*) FROM stock s STRAIGHT_JOIN sale) FOR UPDATE OF s",
+    ]) {
+      const inOne = () => prisma.$transaction((db: Untyped) => inTurn(db, read, text));
+      expect(await joined("commit", inOne), text).toEqual(["committed", undefined]);
+      for (const first of [read, text])
+        expect(await joined("commit", () => inTurn(prisma, first, text)), text).toEqual([
+          "aborted",
+          saying("FOR UPDATE OF"),
+        ]);
+    }
+    const single = `SELECT s.id, EXISTS (SELECT 1 FROM stock, sale) FROM stock s USE INDEX FOR JOIN (PRIMARY)
+      WHERE s.id IN (1, 3) ORDER BY 1, 2 FOR UPDATE OF s`;
+    expect(await joined("commit", () => query(read).then(() => query(single)))).toMatchObject([
+      "committed",
+      [{ id: 1 }],
+    ]);
+  });
+
+  /** @returns a call of a handler behind the middleware, which gives the status and the header Nemcon-Failure */
+  async function callOf({ service, client, name }: Untyped, handler: () => Promise<unknown>) {
+    const url = await serveHttp((request, response) =>
+      service.middleware(request, response, () =>
+        handler().then(
+          () => response.end(),
+          () => response.writeHead(500).end(),
+        ),
+      ),
+    );
+    return async () => {
+      const tx = await client.begin();
+      const response: Response = await tx
+        .on(name)
+        .invite((ticket: string) => fetch(url, { method: "POST", headers: { "Nemcon-Ticket": ticket } }));
+      await tx.commit();
+      return `${response.status} ${response.headers.get("Nemcon-Failure")}`;
+    };
+  }
+
+  test.for(["before", "during", "after"] as const)("a connection cut %s a statement is an outage", async (when) => {
+    const own = await shop(`cut_${when}`);
+    const { prisma, pool, sql, holder, state } = own;
+    const other = await holder();
+    const call = await callOf(own, async () => {
+      await sell(prisma, "a");
+      const [{ id }] = await pool.query("SELECT CONNECTION_ID() AS id");
+      await other.sql("BEGIN", "DELETE FROM stock");
+      const blocked = when === "during" ? take(prisma).catch(String) : null;
+      if (blocked !== null) await waiting();
+      await sql(`KILL CONNECTION ${id}`);
+      await blocked;
+      await other.sql("ROLLBACK");
+      if (when === "before") await take(prisma);
+    });
+    expect([await call(), await state()]).toEqual([expect.stringMatching(/^500 RESOURCE_FAILED/), "10,10"]);
+  });
+
+  test("each right that the service's user lacks is reported in the server's words", async () => {
+    onTestFinished(async () => void (await server().sql("", "DROP USER clerk")));
+    const setUp = ["CREATE USER clerk", "GRANT SELECT, UPDATE ON stock TO clerk"];
+    const own = await shop("rights", { setUp, pool: { user: "clerk" } });
+    const call = await callOf(own, () => take(own.prisma));
+    expect(await call()).toMatch(/^500 TICKET_REFUSED .*nemcon doctor.*SELECT command denied .*nemcon_tickets/);
+    await own.sql("GRANT SELECT ON nemcon_tickets TO clerk");
+    expect(await call()).toMatch(/^500 INVALID_REQUEST .*nemcon doctor.*command denied/);
+    await own.sql("GRANT UPDATE (state) ON nemcon_tickets TO clerk");
+    expect(await call()).toMatch(/^500 INVALID_REQUEST .*nemcon doctor.*INSERT command denied .*nemcon_marks/);
+    await own.sql("GRANT INSERT ON nemcon_marks TO clerk");
+    expect([await call(), await own.state()]).toEqual(["200 null", "9,10"]);
   });
 
   test("without the participant's setting, the refusal names it", async () => {
