@@ -24,6 +24,7 @@ const (
 	noSuchTable        = 1146
 	lockDeadlock       = 1213
 	queryInterrupted   = 1317
+	xaForbids          = 1399
 	xaDuplicateID      = 1440
 	xaDeadlock         = 1614
 	lockNowait         = 3572
@@ -82,6 +83,9 @@ func (s *mysqlSession) join(ctx context.Context, _ string) *Failure {
 		return refusedTicket(reported.refusal())
 	case reported != nil && reported.number == xaDuplicateID:
 		return refusedTicket("The ticket is in use.")
+	case reported != nil && reported.isMissingRight():
+		return refusal("The service's user may not join, and nemcon doctor names missing rights. MySQL says: " +
+			reported.message)
 	}
 	return s.failureOf(ctx, err)
 }
@@ -97,10 +101,9 @@ func (s *mysqlSession) explainMissingTicket(ctx context.Context) *Failure {
 		return refusal("MariaDB can lose the commit of a part. The service needs MySQL, PostgreSQL, or the join " +
 			"through the coordinator.")
 	}
-	switch mysqlErrorOf(s.ticketErr).number {
-	case noSuchTable, tableAccessDenied, columnAccessDenied:
-		return refusedTicket("The service can't read nemcon_tickets. The participant of its database needs " +
-			"parts: allowed, and nemcon doctor names missing rights.")
+	if reported := mysqlErrorOf(s.ticketErr); reported.number == noSuchTable || reported.isMissingRight() {
+		return refusedTicket("The service can't read its ticket. Its participant needs parts: allowed, and " +
+			"nemcon doctor names missing rights. MySQL says: " + reported.message)
 	}
 	return s.failureOf(ctx, s.ticketErr)
 }
@@ -168,6 +171,9 @@ func (s *mysqlSession) admit(facts sqltext.Facts, _ []any, within *savepoint) ([
 		detail = "A local transaction that is READ ONLY writes " + facts.Writes[0] + "."
 	case unsafeTable != "":
 		detail = "The table " + unsafeTable + " is not InnoDB's, so a write to it can't be rolled back."
+	case facts.LocksJoinByName && s.needsSharedLocks(facts, within):
+		detail = "A join with FOR UPDATE OF or FOR SHARE OF would read its other tables from the request's old " +
+			"snapshot. Give the pool the isolation level read committed, or leave out OF."
 	case facts.SharedRead.SetOperator != "" && s.needsSharedLocks(facts, within):
 		detail = "A query with " + facts.SharedRead.SetOperator + " would read a snapshot that is older than the " +
 			"request's locks. Give the pool the isolation level read committed, or lock in each SELECT."
@@ -213,8 +219,15 @@ func (s *mysqlSession) send(ctx context.Context, given statement, facts sqltext.
 		given.text = facts.SharedRead.Text
 	}
 	result, err := s.run(ctx, given)
+	reported := mysqlErrorOf(err)
+	if reported != nil && reported.number == xaForbids {
+		failure := refusal("A procedure would end the part's transaction, as COMMIT and DDL do. Take that statement " +
+			"out of it, or give the CALL the context of nemcon.Outside.")
+		failure.cause = err
+		return nil, failure
+	}
 	// The driver's error for a broken connection has no type by which to tell it from that for a bad value.
-	if err != nil && mysqlErrorOf(err) == nil && ctx.Err() == nil && s.connection.PingContext(ctx) != nil {
+	if err != nil && reported == nil && ctx.Err() == nil && s.connection.PingContext(ctx) != nil {
 		return nil, lostConnection{err}
 	}
 	return result, err
@@ -309,6 +322,10 @@ func mysqlErrorOf(err error) *mysqlError {
 }
 
 func (e *mysqlError) isConflict() bool { return e.number == lockDeadlock || e.number == xaDeadlock }
+
+func (e *mysqlError) isMissingRight() bool {
+	return e.number == tableAccessDenied || e.number == columnAccessDenied
+}
 
 func (e *mysqlError) isOutage() bool { return strings.HasPrefix(e.state, "08") }
 

@@ -1,6 +1,7 @@
 package sqltext
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -68,6 +69,7 @@ func withQualifiedQuoted(statement tokens) tokens {
 type block struct {
 	tables     []string
 	hasCatalog bool // Whether it also names one of the server's own tables.
+	isJoin     bool // A derived table counts too.
 	isWrite    bool
 	lock       lock
 	last       int // The index of its last token.
@@ -78,9 +80,21 @@ type block struct {
 type group struct {
 	outer        *group
 	block        *block // It is nil in the arguments of a function, where FROM names no table.
+	enclosed     *block // The query in its last parentheses, to which a locking clause after them belongs.
 	isInTables   bool   // Whether a comma or a JOIN leads to a further table.
 	expectsTable bool
 	setOperator  string
+}
+
+// query returns nil if the group has none so far.
+func (g *group) query() *block { return cmp.Or(g.block, g.enclosed) }
+
+// continueTables takes a comma or a JOIN.
+func (g *group) continueTables() {
+	g.expectsTable = g.isInTables
+	if g.isInTables {
+		g.block.isJoin = true
+	}
 }
 
 // A mysqlStatement finds the blocks of one statement.
@@ -134,9 +148,10 @@ func (s *mysqlStatement) findBlocks() {
 func (s *mysqlStatement) readSymbol(value string) {
 	switch current := s.current; {
 	case value == ",":
-		current.expectsTable = current.isInTables
+		current.continueTables()
 	case value == ")" && current.outer != nil:
 		s.current = current.outer
+		s.current.enclosed = current.query()
 	case value == "(" && current.expectsTable:
 		// Parentheses in place of a table hold a join, unless a SELECT follows.
 		current.expectsTable = false
@@ -165,14 +180,14 @@ func (s *mysqlStatement) readKeyword(index int) bool {
 		s.beginBlock(&block{isWrite: true}, false)
 	case keyword.isWord("union", "except", "intersect"):
 		*current = group{outer: current.outer, setOperator: strings.ToUpper(keyword.value)}
-	case current.block == nil:
 	case before.isWord("for"), keyword.isWord("lock"):
 		s.readLock(keyword, after)
+	case current.block == nil:
 	case current.expectsTable && keyword.isWord("low_priority", "high_priority", "delayed", "ignore", "into", "lateral"):
 	case keyword.isWord("from"), keyword.isWord("using") && current.isInTables && !after.isSymbol("("):
 		current.isInTables, current.expectsTable = true, true
 	case keyword.isWord("join", "straight_join"):
-		current.expectsTable = current.isInTables
+		current.continueTables()
 	case keyword.isWord("where", "group", "having", "window", "order", "limit", "into", "set", "values", "with", "update"):
 		if keyword.isWord("set") && current.outer == nil && current.isInTables && s.tokens[s.update].isWord("update") {
 			s.set = index
@@ -192,13 +207,14 @@ func (s *mysqlStatement) beginBlock(begun *block, expectsTable bool) {
 
 // readLock takes LOCK, or the word after FOR. That may also belong to a hint, as in USE INDEX FOR ORDER BY.
 func (s *mysqlStatement) readLock(keyword, after token) {
-	if !keyword.isWord("update", "share", "lock") {
+	locked := s.current.query()
+	if locked == nil || !keyword.isWord("update", "share", "lock") {
 		return
 	}
 	s.current.isInTables = false
-	s.current.block.lock = lockOfAll
+	locked.lock = lockOfAll
 	if after.isWord("of") {
-		s.current.block.lock = lockOfNamed
+		locked.lock = lockOfNamed
 	}
 }
 
@@ -220,6 +236,7 @@ func (s *mysqlStatement) readName(index int) {
 
 func (s *mysqlStatement) addTables(facts *Facts) {
 	var unlocked []*block
+	locksJoinByName := false
 	for _, each := range s.blocks {
 		switch {
 		case each.isWrite:
@@ -230,7 +247,9 @@ func (s *mysqlStatement) addTables(facts *Facts) {
 		case len(each.tables) > 0:
 			unlocked = append(unlocked, each)
 		}
-		if each.lock == noLock || (each.lock == lockOfNamed && len(each.tables) > 1) {
+		isPartlyLocked := each.lock == lockOfNamed && each.isJoin
+		locksJoinByName = locksJoinByName || isPartlyLocked
+		if each.lock == noLock || isPartlyLocked {
 			facts.Reads = append(facts.Reads, each.tables...)
 			facts.MayTakeSnapshot = facts.MayTakeSnapshot || len(each.tables) > 0 || each.hasCatalog
 		}
@@ -239,7 +258,11 @@ func (s *mysqlStatement) addTables(facts *Facts) {
 		s.addOverwrites(facts)
 	}
 	// At repeatable read, a statement that writes locks what it reads.
-	if len(unlocked) > 0 && len(facts.Writes) == 0 {
+	if len(facts.Writes) > 0 {
+		return
+	}
+	facts.LocksJoinByName = locksJoinByName
+	if len(unlocked) > 0 {
 		facts.SharedRead = s.withSharedLocks(unlocked)
 	}
 }

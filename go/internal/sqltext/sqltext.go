@@ -19,6 +19,9 @@ type Facts struct {
 	// Only MySQL has these.
 	Probe      Probe // It is set if there are overwrites.
 	SharedRead SharedRead
+	// LocksJoinByName says that a block of a query reads several tables and has a locking clause with OF, which may
+	// leave some of them without a lock.
+	LocksJoinByName bool
 	// MayTakeSnapshot is also true for the server's own tables, and for a procedure.
 	MayTakeSnapshot bool
 }

@@ -57,7 +57,7 @@ func FuzzReadAcceptsAnyText(f *testing.F) {
 
 func FuzzReadOnMySQLAcceptsAnyText(f *testing.F) {
 	for _, sql := range []string{"UPDATE t SET", "UPDATE IGNORE SET a = ?", "WITH a AS (TABLE b) UPDATE t SET a = 1 LIMIT 1",
-		"SELECT (SELECT a FROM t) FROM u UNION (TABLE v)", "ROLLBACK TO", "/*!", "/*", "'\\", "`", "--", "))", ";;"} {
+		"SELECT (SELECT a FROM t) FROM u UNION (TABLE v)", "() FOR UPDATE OF a, b", "ROLLBACK TO", "/*!", "/*", "'\\", "`", "--", "))", ";;"} {
 		f.Add(sql, "")
 		f.Add(sql, "ANSI_QUOTES,NO_BACKSLASH_ESCAPES")
 	}

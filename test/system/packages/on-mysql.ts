@@ -50,6 +50,14 @@ const REFUSED = [
   ["DELETE a FROM Audit a", "audit is not InnoDB"],
 ] as const;
 
+/** Each locks room by name, and reads the second table without a lock. */
+const PARTLY_LOCKED_JOINS = [
+  "SELECT count(*) FROM room r LEFT JOIN sale s ON TRUE FOR UPDATE OF r",
+  "SELECT count(*) FROM room r USE INDEX FOR ORDER BY (PRIMARY), sale s FOR SHARE OF r",
+  "SELECT (SELECT count(*) FROM (room r, room other) FOR UPDATE OF r NOWAIT)",
+  "(SELECT count(*) FROM room r STRAIGHT_JOIN sale s) FOR UPDATE OF r",
+];
+
 /** Takes a line for the puppet. @returns the first value, the count of rows, or the error's SQLSTATE */
 type Run = (sql: string) => Promise<string>;
 /** The name of a stack's own handler, or what stands for the puppet's handler and may return a status. */
@@ -310,6 +318,23 @@ function testStatements(stack: Stack, site: Site): void {
     },
   );
 
+  test.for(PARTLY_LOCKED_JOINS)("%s is refused once the snapshot is old", async (query) => {
+    const refused = [matching("^500 INVALID_REQUEST .*FOR UPDATE OF.*read committed"), "aborted", ""];
+    expect(await joined("", steps("BEGIN", READ, query, sell("a"), "COMMIT"))).toEqual(["200", "committed", "a"]);
+    expect(await joined("", steps(READ, query, sell("a")))).toEqual(refused);
+    expect(await joined("", steps(query, query, sell("a"))), "it takes the snapshot itself").toEqual(refused);
+  });
+
+  test("a single table may be locked by name on an old snapshot", async () => {
+    const query = `SELECT r.id, (SELECT count(*) FROM stock, sale) FROM room r USE INDEX FOR JOIN (PRIMARY)
+      WHERE r.id IN (7, 8) ORDER BY 1, 2 FOR UPDATE OF r`.replace("\n", "");
+    const handler = async (run: Run) => {
+      await run(READ);
+      await run(sell(await run(query)));
+    };
+    expect(await joined("", handler)).toEqual(["200", "committed", "7"]);
+  });
+
   test("quotes and backslashes are read as the session's sql_mode says", async () => {
     const other = stack.session("sql_mode", "ANSI_QUOTES,NO_BACKSLASH_ESCAPES");
     const hidden = steps(sell("a"), String.raw`SELECT 'a\', GET_LOCK(1, 0) -- '`);
@@ -378,6 +403,23 @@ function testTickets(stack: Stack, { server, site, sql, post, joined, takeSales 
     expect(await post(server().urlOf("unserved"), steps("DO 1"), "any")).toMatch(
       /^500 TICKET_REFUSED .*parts: allowed/,
     );
+  });
+
+  test("each right that the service's user lacks is reported in the server's words", async () => {
+    await sql("CREATE USER clerk", "GRANT INSERT ON sale TO clerk");
+    const order = () => joined(server().urlOf(NAME, "clerk"), steps(sell("a")));
+    const refusal = async (reason: string, denial: string) => {
+      const [answer, ...end] = await order();
+      expect([answer, ...end]).toEqual([matching(`^500 ${reason} .*${denial}`), "aborted", ""]);
+      expect(answer).toContain("nemcon doctor");
+    };
+    await refusal("TICKET_REFUSED", "SELECT command denied .*nemcon_tickets");
+    await sql("GRANT SELECT ON nemcon_tickets TO clerk");
+    await refusal("INVALID_REQUEST", "command denied");
+    await sql("GRANT UPDATE (state) ON nemcon_tickets TO clerk");
+    await refusal("INVALID_REQUEST", "INSERT command denied .*nemcon_marks");
+    await sql("GRANT INSERT ON nemcon_marks TO clerk");
+    expect(await order()).toEqual(["200", "committed", "a"]);
   });
 
   test.skipIf(isMissing("mariadb"))("MariaDB is refused by name, and serves requests without a ticket", async () => {

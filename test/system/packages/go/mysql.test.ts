@@ -1,8 +1,9 @@
 /** The module for Go on MySQL. The handlers are in service/mysql.go. */
 
+import { expect, test } from "vitest";
 import { describeXa } from "../../../contract/xa.ts";
 import { buildGo } from "../../proxy/services/go.ts";
-import { describeOnMysql } from "../on-mysql.ts";
+import { describeOnMysql, rival, steps, type Site, type Stack } from "../on-mysql.ts";
 import { sharedService } from "./service.ts";
 
 const start = sharedService();
@@ -16,7 +17,7 @@ describeXa(
   { outbox: "outbox" },
 );
 
-describeOnMysql("Go", {
+const stack: Stack = {
   start: (url) => start("mysql", url),
   build: buildGo,
   unusualSettings: "interpolateParams=true&multiStatements=true&clientFoundRows=true&compress=true",
@@ -34,4 +35,43 @@ describeOnMysql("Go", {
     ["timeout", "^500 OPERATION_FAILED .*max_execution_time"],
     ["second-write", "^500 INVALID_REQUEST .*second database"],
   ],
-});
+};
+
+const SELL = "INSERT INTO sale VALUES ('a')";
+const failure = (answer: string) => [expect.stringMatching(answer), "aborted", ""];
+
+function testEndings(site: Site): void {
+  const { sql, joined } = site;
+
+  test.for([
+    ["settle", "COMMIT"],
+    ["reshape", "CREATE TABLE scratch (n int)"],
+  ])("the procedure %s, which sends %s, is refused with cause and remedy", async ([name, body]) => {
+    await sql(`CREATE PROCEDURE ${name}() ${body}`);
+    expect(await joined("", steps(SELL, `CALL ${name}()`))).toEqual(
+      failure("^500 INVALID_REQUEST .*procedure.*COMMIT.*nemcon.Outside"),
+    );
+  });
+
+  test("a connection that is cut during a statement is an outage", async () => {
+    const other = await rival(site, "UPDATE stock SET free = 0");
+    const order = await joined("", async (run) => {
+      const session = await run("SELECT CONNECTION_ID()");
+      const waiting = run("UPDATE stock SET free = free - 1");
+      await other.isAwaited();
+      await sql(`KILL CONNECTION ${session}`);
+      await waiting;
+    });
+    expect(order).toEqual(failure("^500 RESOURCE_FAILED"));
+  });
+
+  test("a connection that is cut after the last statement is an outage", async () => {
+    const order = await joined("", async (run) => {
+      await run(SELL);
+      await sql(`KILL CONNECTION ${await run("SELECT CONNECTION_ID()")}`);
+    });
+    expect(order).toEqual(failure("^500 RESOURCE_FAILED"));
+  });
+}
+
+describeOnMysql("Go", stack, testEndings);
