@@ -3,6 +3,7 @@
 import asyncio
 import os
 import queue
+import re
 import threading
 import time
 import uuid
@@ -302,6 +303,32 @@ def test_a_read_after_a_lock_is_fresh_whatever_has_taken_the_snapshot(flask_app:
     assert flask_app.order(handler) == (200, "[5]")
 
 
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT count(*) FROM account a LEFT JOIN entry ON TRUE FOR UPDATE OF a",
+        "SELECT count(*) FROM account a USE INDEX FOR ORDER BY (PRIMARY), entry FOR SHARE OF a",
+        "SELECT (SELECT count(*) FROM (account a, account other) FOR UPDATE OF a NOWAIT)",
+        "(SELECT count(*) FROM account a STRAIGHT_JOIN entry) FOR UPDATE OF a",
+    ],
+)
+def test_a_join_that_locks_by_name_is_refused_once_the_snapshot_is_old(flask_app: Stack, sql: str) -> None:
+    def in_one_transaction() -> None:
+        with flask_app.transaction() as run:
+            run(BALANCE)
+            run(sql)
+
+    assert flask_app.order(in_one_transaction)[0] == 200
+    flask_app.aborts(lambda: [flask_app.auto(BALANCE), flask_app.auto(sql)], "FOR UPDATE OF")
+    flask_app.aborts(lambda: [flask_app.auto(sql), flask_app.auto(sql)], "FOR UPDATE OF")
+
+
+def test_a_single_table_may_be_locked_by_name_on_an_old_snapshot(flask_app: Stack) -> None:
+    sql = """SELECT a.id, (SELECT count(*) FROM account, entry) FROM account a USE INDEX FOR JOIN (PRIMARY)
+      WHERE a.id IN (1, 3) ORDER BY 1, 2 FOR UPDATE OF a"""
+    assert flask_app.order(lambda: [flask_app.auto(BALANCE), flask_app.auto(sql)]) == (200, "[[100], [1]]")
+
+
 def test_a_read_after_a_lock_outside_the_database_is_fresh(flask_app: Stack) -> None:
     def handler() -> Any:
         flask_app.auto(BALANCE)
@@ -444,6 +471,23 @@ def test_a_database_without_parts_is_refused_by_name(driver: str, url: str | Non
         enlist(create_engine(url_for(driver, url, **changes))).join(MADE_UP, regret)
 
 
+@pytest.mark.parametrize("driver", DRIVERS[:2])
+def test_each_right_that_the_user_lacks_is_reported_in_the_servers_words(driver: str) -> None:
+    ask("DROP USER IF EXISTS clerk", "CREATE USER clerk", "GRANT INSERT ON sale TO clerk")
+    stack = MysqlAlchemy(driver)
+    event.listen(stack.engine, "do_connect", lambda _dialect, _record, _args, given: given.update(user="clerk"))
+    stack.engine.dispose()
+    order = partial(stack.order, lambda: stack.auto(sell("a")))
+    for failure, right in [
+        ("TICKET_REFUSED .*nemcon doctor.*SELECT command denied .*nemcon_tickets", "SELECT ON nemcon_tickets"),
+        ("INVALID_REQUEST .*nemcon doctor.*command denied", "UPDATE (state) ON nemcon_tickets"),
+        ("INVALID_REQUEST .*nemcon doctor.*INSERT command denied .*nemcon_marks", "INSERT ON nemcon_marks"),
+    ]:
+        assert re.match(failure, order()[1])
+        ask(f"GRANT {right} TO clerk")
+    assert (order()[0], stack.sold()) == (200, ["a"])
+
+
 def test_another_driver_is_refused_by_name(django_app: Stack, monkeypatch: pytest.MonkeyPatch) -> None:
     engine = create_engine(url_for("pymysql"))
     engine.dialect.driver = "mysqlconnector"
@@ -511,7 +555,7 @@ def failing(stack: Stack, how: str) -> Iterator[Handler]:
             ending.join()
 
 
-FAILURES = {"exception": "", "deadlock": "CONFLICT", "KILL QUERY": "1317", "KILL CONNECTION": "OPERATION_FAILED"}
+FAILURES = {"exception": "", "deadlock": "CONFLICT", "KILL QUERY": "1317", "KILL CONNECTION": "RESOURCE_FAILED"}
 
 
 @pytest.mark.parametrize("how", FAILURES)
@@ -576,7 +620,21 @@ def test_a_driver_that_would_reconnect_commits_nothing_alone(driver: str) -> Non
             with suppress(Exception):
                 stack.auto(sell(id))
 
-    stack.aborts(handler, "OPERATION_FAILED")
+    stack.aborts(handler, "RESOURCE_FAILED")
+
+
+@pytest.mark.parametrize("then", ["a statement", "a local transaction", "the response"])
+def test_a_lost_connection_is_an_outage_whatever_follows(every: Stack, then: str) -> None:
+    def handler() -> None:
+        ask(f"KILL CONNECTION {every.auto('SELECT CONNECTION_ID()')[0]}")
+        if then == "a statement":
+            every.auto(sell("a"))
+        elif then == "a local transaction":
+            with every.transaction() as run:
+                run(sell("a"))
+
+    status, failure = every.order(handler)
+    assert (status, failure.split()[0], every.sold()) == (500, "RESOURCE_FAILED", [])
 
 
 def test_a_connection_that_has_died_in_the_pool_is_replaced(single: Stack) -> None:

@@ -119,7 +119,7 @@ def test_what_can_not_keep_its_meaning_aborts(stack: Stack) -> None:
         "COMMIT AND CHAIN": "AND CHAIN",
         "VACUUM sale": "25001",
         "SELECT set_config('app.' || 'tenant', '7', true)": "computed name",
-        "SELECT pg_terminate_backend(pg_backend_pid())": "The joined connection failed",
+        "SELECT pg_terminate_backend(pg_backend_pid())": "RESOURCE_FAILED The joined connection failed",
     }.items():
         stack.aborts(partial(stack.auto, sql), cause)
     stack.keeps_meaning(lambda: stack.auto(sell("a")), ["a"])

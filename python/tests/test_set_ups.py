@@ -98,7 +98,7 @@ def test_the_engine_recognises_a_lost_connection(sync_api: Alchemy) -> None:
         except DBAPIError as error:
             seen.append(error.connection_invalidated)
 
-    sync_api.aborts(handler, "OPERATION_FAILED")
+    sync_api.aborts(handler, "RESOURCE_FAILED")
     assert seen == [True]
 
 

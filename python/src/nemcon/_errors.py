@@ -21,6 +21,9 @@ MYSQL_LOCK_WAIT_TIMEOUT = 1205
 MYSQL_LOCK_NOT_FREE = 3572
 # MySQL lacks disk space, memory or connections.
 MYSQL_SHORTAGES = (1021, 1037, 1040, 1041, 1114, 1203)
+# The server's last words, and the client's own errors. The drivers give 0 for a connection that they have closed.
+MYSQL_LOST_CONNECTIONS = (0, 1053, *range(1152, 1162), 3169, 4031, 2006, 2013, 2026, 2055)
+POSTGRES_DRIVERS = ("psycopg", "asyncpg", "sqlalchemy.dialects.postgresql")
 
 
 class NemconError(Exception):
@@ -111,6 +114,16 @@ def is_of_lock(error: BaseException) -> bool:
     return sql_state(error) in ("55P03", "40P01") or mysql_error_number(error) in numbers or is_cancellation(error)
 
 
+def is_lost_connection(error: BaseException) -> bool:
+    if (number := mysql_error_number(error)) is not None:
+        return number in MYSQL_LOST_CONNECTIONS
+    if state := sql_state(error):
+        return state.startswith(("080", "57P01", "57P02", "57P03"))
+    # A server that is gone sends no state.
+    kind = type(error)
+    return kind.__module__.startswith(POSTGRES_DRIVERS) and kind.__name__ in ("OperationalError", "InterfaceError")
+
+
 def is_passing(error: Exception) -> bool:
     """Whether the same work may commit later."""
     # The states of class 53 mean that the database lacks disk space, memory or connections.
@@ -144,7 +157,10 @@ def database_failure(what: str, error: BaseException, usual_reason: str = "OPERA
         return error
     state = sql_state(error)
     number = mysql_error_number(error)
-    reason = "CONFLICT" if state in ("40001", "40P01") or number in MYSQL_DEADLOCKS else usual_reason
+    if state in ("40001", "40P01") or number in MYSQL_DEADLOCKS:
+        reason = "CONFLICT"
+    else:
+        reason = "RESOURCE_FAILED" if is_lost_connection(error) else usual_reason
     code = f"SQLSTATE {state}" if state else f"MySQL's error {number}" if number else type(error).__name__
     failure = NemconError(reason, f"{what} failed with {code}.")
     failure.__cause__ = error

@@ -2,7 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { createConnection } from "mariadb";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { startPuppet, type Puppet } from "../../contract/puppet.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { pythonOrms } from "../../support/orms.ts";
@@ -82,5 +83,21 @@ describe.skipIf(isMissing("mysql"))("Python on MySQL behind the proxy", () => {
     const key = randomUUID();
     expect(await order(caller, key, "RAISE")).toBe(500);
     expect(await countsOf(key)).toEqual(NAMES.map(() => ({ rows: 0, messages: 0 })));
+  });
+
+  test.for(NAMES)("an order that loses its connection at %s runs again", async (caller) => {
+    const key = randomUUID();
+    const holder = await createConnection(mysql.urlOf(caller).replace("mysql", "mariadb"));
+    onTestFinished(() => holder.end());
+    const insert = `INSERT INTO orders VALUES ('${randomUUID()}')`;
+    for (const each of ["BEGIN", insert]) await holder.query(each);
+    const status = order(caller, key, insert);
+    const waiters = () =>
+      mysql.sql(caller, `SELECT id FROM information_schema.processlist WHERE info = ${holder.escape(insert)}`);
+    await expect.poll(waiters, { interval: 5 }).toHaveLength(1);
+    await mysql.sql(caller, `KILL CONNECTION ${(await waiters()).join()}`);
+    await holder.query("ROLLBACK");
+    expect(await status).toBe(200);
+    await expect.poll(() => countsOf(key)).toEqual(NAMES.map(() => ({ rows: 1, messages: 1 })));
   });
 });

@@ -4,7 +4,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import pairwise
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from .mysql_tokens import Quoting, Token, statements_of
 from .source import Statement
@@ -20,6 +20,7 @@ SESSION_LOCKS = {"get_lock", "release_lock", "release_all_locks"}
 # These functions tell of their connection's earlier statements.
 RECALLING = {"last_insert_id", "row_count", "found_rows"}
 MODIFIERS = {"low_priority", "high_priority", "delayed", "ignore", "into"}
+JOINERS = {",", "join", "straight_join"}
 SET_OPERATORS = {"union", "except", "intersect"}
 AFTER_ASSIGNMENTS = {"where", "order", "limit"}
 AFTER_TABLES = {*AFTER_ASSIGNMENTS, "group", "having", "window", "for", "lock", "into", "update"}
@@ -34,6 +35,9 @@ MODES = re.compile(r"set transaction .*")
 ROLLBACK_TO = re.compile(r"rollback (work )?to .*")
 POSITIONAL = re.compile(r"%%|%s")
 
+# A locking clause with OF reaches only the tables that it names.
+_Locking = Literal["all", "named"]
+
 
 @dataclass
 class MysqlFacts(Facts):
@@ -43,6 +47,8 @@ class MysqlFacts(Facts):
     # Where a query's blocks end that read a table and have no locking clause.
     unlocked_ends: list[int] = field(default_factory=list)
     set_operator: str | None = None
+    # Whether a query's block reads several tables and has a locking clause with OF, which may leave some unlocked.
+    locks_join_by_name: bool = False
     # The functions of RECALLING that it asks.
     recalls: set[str] = field(default_factory=set)
     # Of an UPDATE: what precedes that word, its tables, what lies between, and its clauses from WHERE on.
@@ -157,36 +163,59 @@ def _read_calls(found: MysqlFacts, statement: Token) -> None:
 
 def _read_blocks(found: MysqlFacts, statement: Token, is_query: bool) -> None:
     # A locking clause after parentheses belongs to the query within them.
-    locked_from_outside: set[Token] = set()
+    outer_clauses: dict[Token, _Locking] = {}
     for group in _groups(statement):
         for block in _split(group.inner, SET_OPERATORS):
             pairs = {(token.word, following.word) for token, following in pairwise(block)}
-            has_clause = not pairs.isdisjoint({("for", "update"), ("for", "share"), ("lock", "in")})
-            is_locked = has_clause or group in locked_from_outside
-            if is_locked and block and block[0].word == "(":
-                locked_from_outside.add(block[0])
-            sources = _sources(block)
+            locking = _locking_of(pairs) or outer_clauses.get(group)
+            if locking and block and block[0].word == "(":
+                outer_clauses[block[0]] = locking
+            table_list = _table_list(block)
+            sources = list(_references(table_list))
             tables = {each.table.name for each in sources if CATALOGS.isdisjoint(each.table.parts[:-1])}
-            found.takes_lock |= has_clause
+            is_partly_locked = locking == "named" and _is_join(table_list)
+            found.takes_lock |= locking is not None
             found.writes |= ("for", "update") in pairs
-            (found.tables.locks if is_locked else found.tables.reads).update(tables)
-            found.may_take_snapshot |= bool(sources) and is_query and not is_locked
-            if tables and is_query and not is_locked:
+            if locking:
+                found.tables.locks |= tables
+            if not locking or is_partly_locked:
+                found.tables.reads |= tables
+                found.may_take_snapshot |= bool(sources) and is_query
+            found.locks_join_by_name |= is_partly_locked and is_query
+            if tables and is_query and not locking:
                 found.unlocked_ends.append(group.end)
         found.set_operator = next((each.word for each in group.inner if each.word in SET_OPERATORS), found.set_operator)
 
 
-def _sources(block: list[Token]) -> list[_Reference]:
+def _locking_of(pairs: set[tuple[str, str]]) -> _Locking | None:
+    """Takes the pairs of neighbouring words in a block."""
+    if pairs.isdisjoint({("for", "update"), ("for", "share"), ("lock", "in")}):
+        return None
+    return "all" if pairs.isdisjoint({("update", "of"), ("share", "of")}) else "named"
+
+
+def _table_list(block: list[Token]) -> list[Token]:
     """FROM names no table outside a query, as in EXTRACT(YEAR FROM day)."""
     query = block[_find(block, {"select", "table"}) :]
     tables = query[1 if query and query[0].word == "table" else _find(query, {"from"}) + 1 :]
-    return list(_references(tables[: _find(tables, AFTER_TABLES)]))
+    return tables[: _find(tables, AFTER_TABLES)]
+
+
+def _is_join(tokens: list[Token]) -> bool:
+    if _find(tokens, JOINERS) < len(tokens):
+        return True
+    return bool(tokens) and _holds_tables(tokens[0]) and _is_join(tokens[0].inner)
+
+
+def _holds_tables(token: Token) -> bool:
+    """Parentheses in place of a table hold further tables, or else a query."""
+    return token.word == "(" and _find(token.inner, {"select", "values", "table"}) == len(token.inner)
 
 
 def _references(tokens: list[Token]) -> Iterator[_Reference]:
-    for table, *rest in filter(None, _split(tokens, {",", "join", "straight_join"})):
+    for table, *rest in filter(None, _split(tokens, JOINERS)):
         is_function = bool(rest) and rest[0].word == "("
-        if table.word == "(" and _find(table.inner, {"select", "values", "table"}) == len(table.inner):
+        if _holds_tables(table):
             yield from _references(table.inner)
         elif table.name and table.word != "dual" and not is_function:
             yield _Reference(table, next((each.name for each in rest if each.word not in ("as", "partition", "(")), ""))

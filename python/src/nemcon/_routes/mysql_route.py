@@ -17,6 +17,7 @@ from .._core.sql import UNCHANGING, Facts
 from .._errors import (
     MYSQL_LOCK_NOT_FREE,
     MYSQL_LOCK_WAIT_TIMEOUT,
+    MYSQL_LOST_CONNECTIONS,
     NemconError,
     UnknownTicket,
     database_failure,
@@ -34,11 +35,12 @@ PARTICIPANTS_CAUSE = re.compile(r"nemcon: ([^']*)")
 
 XA_NAME_IN_USE = 1440
 XA_FORBIDS = 1399
-NO_TABLE_OR_RIGHT = (1146, 1142, 1143)
+NO_TABLE = 1146
+NO_RIGHT = (1142, 1143)
 # A deadlock, a cancellation, and the errors of XA.
 ENDING_THE_PART = {1213, 1317, *range(1397, 1403), XA_NAME_IN_USE, 1613, 1614}
-# The server's last words, and the client's own errors. The drivers give 0 for a connection that they have closed.
-OF_LOST_CONNECTION = {0, 1053, *range(1152, 1162), 3169, 4031, *range(2000, 3000)}
+# After an error of the client library, the state of its connection is unknown.
+OF_CLIENT = range(2000, 3000)
 
 IN_USE = "This ticket is in use, used, over, or not for this database."
 ON_MARIADB = (
@@ -46,6 +48,11 @@ ON_MARIADB = (
 )
 WHY_CANCELLED = "A participant cancels it after an abort, or if it waits for its transaction's own earlier call."
 NEEDS_PARTS = "The database's participant needs the setting parts: allowed. nemcon doctor names missing rights."
+NEEDS_RIGHTS = "The service's user may not join, and nemcon doctor names missing rights."
+ENDS_TRANSACTION = (
+    "A procedure would end the part's transaction, as COMMIT and DDL do. Take that statement out of it, or call it in "
+    "a request without a ticket."
+)
 NOT_SHARED = "On MySQL a Python service can't share a session. Take its participant out of the caller's option shared."
 
 
@@ -87,8 +94,7 @@ class MysqlRoute(Route):
             self.abandon()
             if not isinstance(error, Exception):
                 raise
-            cause = IN_USE if mysql_error_number(error) == XA_NAME_IN_USE else _participants_cause(error)
-            raise NemconError("TICKET_REFUSED", cause) if cause else database_failure("The join", error) from error
+            raise _failure_of_first(error) from error
 
     def _run(self, *statements: str) -> None:
         try:
@@ -122,7 +128,7 @@ class MysqlRoute(Route):
         self._is_interrupted |= not isinstance(error, Exception)
         number = mysql_error_number(error)
         if number == XA_FORBIDS:
-            return NemconError("INVALID_REQUEST", "A statement or its procedure can't run within an XA transaction.")
+            return NemconError("INVALID_REQUEST", ENDS_TRANSACTION)
         if not _ends_part(error):
             return None
         failure = database_failure("A statement", error)
@@ -180,7 +186,15 @@ class MysqlRoute(Route):
         if self.isolation != "repeatable read" or not facts.may_take_snapshot:
             return statement
         self._snapshot_taker = self._snapshot_taker or sender.transaction
-        if self._snapshot_taker is sender.transaction or not (self._has_locked and facts.unlocked_ends):
+        if self._snapshot_taker is sender.transaction:
+            return statement
+        if facts.locks_join_by_name:
+            raise NemconError(
+                "INVALID_REQUEST",
+                "A join with FOR UPDATE OF or FOR SHARE OF would read its other tables from the request's old "
+                'snapshot. Set the option isolation="read committed", or leave out OF.',
+            )
+        if not (self._has_locked and facts.unlocked_ends):
             return statement
         if facts.set_operator is not None:
             raise NemconError(
@@ -302,9 +316,17 @@ def _failure_of_lookup(database: Borrowed, error: Exception) -> NemconError:
     with suppress(Exception):
         if "MariaDB" in _text(database.row("SELECT VERSION()")[0]):
             return NemconError("INVALID_REQUEST", ON_MARIADB)
-    if mysql_error_number(error) in NO_TABLE_OR_RIGHT:
-        return NemconError("TICKET_REFUSED", NEEDS_PARTS)
+    if mysql_error_number(error) in (NO_TABLE, *NO_RIGHT):
+        return NemconError("TICKET_REFUSED", f"{NEEDS_PARTS} MySQL says: {error.args[-1]}")
     return database_failure("The join", error)
+
+
+def _failure_of_first(error: Exception) -> NemconError:
+    number = mysql_error_number(error)
+    if number in NO_RIGHT:
+        return NemconError("INVALID_REQUEST", f"{NEEDS_RIGHTS} MySQL says: {error.args[-1]}")
+    cause = IN_USE if number == XA_NAME_IN_USE else _participants_cause(error)
+    return NemconError("TICKET_REFUSED", cause) if cause else database_failure("The join", error)
 
 
 def _participants_cause(error: Exception) -> str | None:
@@ -315,7 +337,7 @@ def _participants_cause(error: Exception) -> str | None:
 
 def _ends_part(error: BaseException) -> bool:
     number = mysql_error_number(error)
-    return number in ENDING_THE_PART or number in OF_LOST_CONNECTION
+    return number in ENDING_THE_PART or number in OF_CLIENT or number in MYSQL_LOST_CONNECTIONS
 
 
 def _text(value: Any) -> str:
