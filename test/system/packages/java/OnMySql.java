@@ -8,6 +8,7 @@ import java.net.URI;
 import java.sql.*;
 import java.util.*;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import javax.sql.DataSource;
 import org.apache.ibatis.annotations.*;
 import org.apache.ibatis.session.ExecutorType;
@@ -47,6 +48,20 @@ public class OnMySql {
     @Id
     @GeneratedValue(strategy = GenerationType.IDENTITY)
     Integer id;
+  }
+
+  @Entity
+  @Table(name = "stock")
+  public static class VersionedStock {
+    @Id int id;
+    int free;
+    @Version int version;
+  }
+
+  /** MySQL has no sequences, so Hibernate takes these ids from the table parcel_seq. */
+  @Entity(name = "parcel")
+  public static class Parcel {
+    @Id @GeneratedValue Long id;
   }
 
   interface Sales {
@@ -93,7 +108,7 @@ public class OnMySql {
     var pool = new HikariDataSource();
     pool.setJdbcUrl("jdbc:" + address.replace(url.getUserInfo() + "@", ""));
     pool.setUsername(url.getUserInfo());
-    pool.setMaximumPoolSize(1);
+    pool.setMaximumPoolSize(address.contains("withSpareConnection") ? 2 : 1);
     pool.setAutoCommit(!address.contains("withoutAutoCommit"));
     return pool;
   }
@@ -129,6 +144,26 @@ public class OnMySql {
   @PostMapping("/traps/take-one")
   void takeOne() {
     transactions.executeWithoutResult(status -> entities.find(Stock.class, 1).free--);
+  }
+
+  @PostMapping("/traps/take-versioned")
+  void takeVersioned() {
+    transactions.executeWithoutResult(status -> entities.find(VersionedStock.class, 1).free--);
+  }
+
+  /** Uses more ids than one block has, before or after its first statement, and returns them. */
+  @PostMapping("/traps/parcels/{order}")
+  String parcels(@PathVariable("order") String order) {
+    var parcels = Stream.generate(Parcel::new).limit(60).toList();
+    transactions.executeWithoutResult(
+        status -> {
+          if (order.equals("after")) {
+            jdbc.queryForList("SELECT free FROM stock FOR UPDATE");
+          }
+          parcels.forEach(entities::persist);
+          jdbc.update("INSERT INTO sale VALUES ('a')");
+        });
+    return parcels.stream().map(parcel -> parcel.id).toList().toString();
   }
 
   @PostMapping("/traps/mybatis")

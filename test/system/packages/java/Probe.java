@@ -26,8 +26,11 @@ final class Probe {
   }
 
   private static void printSurface(Class<?> type) {
-    if (!isOffered(type.getModifiers())) {
-      return;
+    // An application can't name a public class within a class that it can't name.
+    for (Class<?> each = type; each != null; each = each.getEnclosingClass()) {
+      if (!isOffered(each.getModifiers())) {
+        return;
+      }
     }
     System.out.println(type.toGenericString());
     Stream.of(type.getDeclaredConstructors(), type.getDeclaredMethods(), type.getDeclaredFields())

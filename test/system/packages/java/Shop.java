@@ -417,7 +417,13 @@ public class Shop {
           commit(
               () -> {
                 insert("a");
-                entities.persist(new Parcel());
+                persistParcels();
+              });
+      case "table-ids-first" ->
+          commit(
+              () -> {
+                persistParcels();
+                insert("a");
               });
       case "cached-entity" -> commit(() -> entities.persist(new Rate()));
       case "overwrite" ->
@@ -487,6 +493,13 @@ public class Shop {
 
   void insert(String id) {
     jdbc.update("INSERT INTO sale (id) VALUES (?)", id);
+  }
+
+  /** Uses more ids than one block of the generator has. */
+  void persistParcels() {
+    for (var count = 0; count < 60; count++) {
+      entities.persist(new Parcel());
+    }
   }
 
   Sale sell(String id) {

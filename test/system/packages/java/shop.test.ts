@@ -278,7 +278,6 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
     test.for([
       ["audit", "REQUIRES_NEW"],
       ["left-open", "left open"],
-      ["table-ids", "TABLE generator"],
       ["cached-entity", "second-level cache .* of rate"],
     ] as const)("%s is refused by name", async ([way, cause]) => {
       const { response, transaction } = await undecided(way);
@@ -287,6 +286,19 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
         "aborted",
         "|",
       ]);
+    });
+
+    test.for(["table-ids", "table-ids-first"])("%s: an abort never frees the ids of a TABLE generator", async (way) => {
+      const read = async (query: string) => Number((await postgres.sql("shop", query))[0]![0]);
+      const lastId = "SELECT coalesce(max(last), 0) FROM ids";
+      await postgres.sql("shop", "TRUNCATE parcel");
+      const before = await read(lastId);
+      const { response, transaction } = await undecided(way);
+      await transaction.abort();
+      expect([response.status, await state()]).toEqual([200, "|"]);
+      expect(await read(lastId)).toBeGreaterThan(before);
+      await expectState(`/orders/${way}?then=answer`, 200, "a|");
+      expect(await read("SELECT count(DISTINCT id) FROM parcel WHERE id > 0")).toBe(60);
     });
 
     test("a request by HTTP/1.0 is answered before its listeners run", async () => {

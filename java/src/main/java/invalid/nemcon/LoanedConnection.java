@@ -104,9 +104,8 @@ final class LoanedConnection implements InvocationHandler {
     }
     if (part.isHeld()) {
       throw part.refuse(
-          "Two local transactions are open at once, as with REQUIRES_NEW or a TABLE generator. Run"
-              + " the second one after the first, or in Nemcon.outside if it may commit alone. For"
-              + " ids, use a sequence, or IDENTITY on MySQL.");
+          "Two local transactions are open at once, as with REQUIRES_NEW. Run the second one"
+              + " after the first, or in Nemcon.outside if it may commit alone.");
     }
     database.useSchema(schema);
     database.beginLocally(isOneStatement, isReadOnly);
