@@ -98,6 +98,13 @@ final class MySql implements Database {
           error.getErrorCode() == XA_DUPLICATE_ID ? "The ticket is in use." : causeIn(error);
       if (cause != null) {
         part.fail(Failure.of("TICKET_REFUSED", cause));
+      } else if (isAccessDenied(error)) {
+        part.fail(
+            Failure.of(
+                "INVALID_REQUEST",
+                "The service's user lacks a right that a part needs, and nemcon doctor names"
+                    + " missing rights. MySQL says: "
+                    + error.getMessage()));
       }
       throw error;
     }
@@ -235,8 +242,7 @@ final class MySql implements Database {
    * taken. Without a ticket, its transaction would have a new snapshot.
    */
   boolean needsSharedLocks(Sql sql) {
-    return isolation == Connection.TRANSACTION_REPEATABLE_READ
-        && isSnapshotOld
+    return readsOldSnapshot()
         && (hasLocked || !sql.tables().locks().isEmpty())
         && sql.mySql().readsSnapshot();
   }
@@ -264,13 +270,27 @@ final class MySql implements Database {
               + " would read a snapshot that is older than the request's locks. Give the pool the"
               + " isolation level read committed, or lock in each SELECT.");
     }
+    if (readsOldSnapshot() && sql.mySql().locksOnlySomeTables()) {
+      throw part.refuse(
+          "A join with FOR UPDATE OF or FOR SHARE OF would read its other tables from a snapshot"
+              + " that is older than its lock. Give the pool the isolation level read committed,"
+              + " or lock without OF.");
+    }
     hasSnapshot |= sql.mySql().mayTakeSnapshot();
     // A procedure may lock.
     hasLocked |= sql.mySql().isCall() || !tables.writes().isEmpty() || !tables.locks().isEmpty();
   }
 
+  private boolean readsOldSnapshot() {
+    return isolation == Connection.TRANSACTION_REPEATABLE_READ && isSnapshotOld;
+  }
+
   private static boolean isOutage(SQLException error) {
     return error instanceof SQLTransientConnectionException || stateOf(error).startsWith("08");
+  }
+
+  private static boolean isAccessDenied(SQLException error) {
+    return List.of(TABLE_ACCESS_DENIED, COLUMN_ACCESS_DENIED).contains(error.getErrorCode());
   }
 
   private static String stateOf(SQLException error) {
@@ -312,16 +332,15 @@ final class MySql implements Database {
   private void explainMissingTicket(SQLException error) throws SQLException {
     if (connection.getMetaData().getDatabaseProductVersion().contains("MariaDB")) {
       throw part.refuse(
-          "MariaDB can lose the commit of a part. The service needs MySQL, PostgreSQL, or the join"
-              + " through the coordinator.");
+          "MariaDB can lose the commit of a part. A service of Spring needs MySQL or PostgreSQL.");
     }
-    var withoutTable = List.of(NO_SUCH_TABLE, TABLE_ACCESS_DENIED, COLUMN_ACCESS_DENIED);
-    if (withoutTable.contains(error.getErrorCode())) {
+    if (error.getErrorCode() == NO_SUCH_TABLE || isAccessDenied(error)) {
       part.fail(
           Failure.of(
               "TICKET_REFUSED",
               "The service can't read nemcon_tickets. The participant of its database needs parts:"
-                  + " allowed, and nemcon doctor names missing rights."));
+                  + " allowed, and nemcon doctor names missing rights. MySQL says: "
+                  + error.getMessage()));
     }
   }
 
@@ -340,10 +359,12 @@ final class MySql implements Database {
     }
   }
 
-  /** A pool evicts a connection that it finds closed when it gets it back. */
+  /** A pool evicts a connection that it finds closed. */
   private void discard() {
     try (connection) {
       connection.abort(Runnable::run);
+      // Hikari would lend the connection again unless a call on it has failed.
+      connection.rollback();
     } catch (SQLException closed) {
       // This is how the pool reports that.
     }

@@ -58,6 +58,9 @@ final class MySqlBlocks {
     /** It is null in the arguments of a function, where FROM names no table. */
     Block block;
 
+    /** The SELECT in the parentheses that have closed last, or null. */
+    Block enclosed;
+
     /** Whether a comma or a JOIN leads to a further table. */
     boolean isInTables;
 
@@ -71,6 +74,18 @@ final class MySqlBlocks {
     void setInTables(boolean isIn) {
       isInTables = isIn;
       expectsTable = isIn;
+    }
+
+    boolean hasOwnBlock() {
+      return block != null && block.within == this;
+    }
+
+    /** Returns the one SELECT of which it consists, in any depth of parentheses, or null. */
+    Block soleBlock() {
+      if (setOperator != null) {
+        return null;
+      }
+      return hasOwnBlock() ? block : enclosed;
     }
   }
 
@@ -90,7 +105,7 @@ final class MySqlBlocks {
       } else if (token.kind() != Token.Kind.WORD || !readKeyword(token)) {
         readName(token);
       }
-      if (group.block != null && group.block.within == group) {
+      if (group.hasOwnBlock()) {
         group.block.last = at;
       }
     }
@@ -115,6 +130,7 @@ final class MySqlBlocks {
     if (symbol.isSymbol(",")) {
       group.expectsTable = group.isInTables;
     } else if (symbol.isSymbol(")") && group.outer != null) {
+      group.outer.enclosed = group.soleBlock();
       group = group.outer;
     } else if (symbol.isSymbol("(")) {
       group = new Group(outer);
@@ -146,15 +162,26 @@ final class MySqlBlocks {
       group.setOperator = word.value().toUpperCase(Locale.ROOT);
       group.block = null;
       group.setInTables(false);
+    } else if (locksEnclosedBlock(word)) {
+      readLock(word, group.enclosed);
     } else if (group.block != null) {
       return readClause(word);
     }
     return true;
   }
 
+  /** A locking clause may follow the parentheses around its SELECT. */
+  private boolean locksEnclosedBlock(Token word) {
+    var followsParentheses =
+        word.isWord("lock")
+            ? near(-1).isSymbol(")")
+            : near(-1).isWord("for") && near(-2).isSymbol(")");
+    return followsParentheses && !group.hasOwnBlock() && group.soleBlock() != null;
+  }
+
   private boolean readClause(Token word) {
     if (near(-1).isWord("for") || word.isWord("lock")) {
-      readLock(word);
+      readLock(word, group.block);
     } else if (group.expectsTable && word.isWordOf(BEFORE_TABLE)) {
       return true;
     } else if (word.isWord("from")
@@ -174,10 +201,10 @@ final class MySqlBlocks {
   }
 
   /** The word after FOR may also belong to a hint, as in USE INDEX FOR ORDER BY. */
-  private void readLock(Token word) {
+  private void readLock(Token word, Block block) {
     if (word.isWord("update", "share", "lock")) {
       group.setInTables(false);
-      group.block.lock = near(1).isWord("of") ? Lock.NAMED : Lock.ALL;
+      block.lock = near(1).isWord("of") ? Lock.NAMED : Lock.ALL;
     }
   }
 

@@ -48,6 +48,7 @@ final class MySqlText {
 
   private Probe probe;
   private boolean readsCatalog;
+  private boolean hasPartlyLockedBlock;
 
   MySqlText(String text, MySqlLexer.Mode mode) {
     this.text = text;
@@ -115,6 +116,11 @@ final class MySqlText {
     return !unlocked.isEmpty() && tables.writes().isEmpty();
   }
 
+  /** Whether it is a query in which a block of several tables has a locking clause with OF. */
+  boolean locksOnlySomeTables() {
+    return hasPartlyLockedBlock && tables.writes().isEmpty();
+  }
+
   /** Returns the UNION, EXCEPT or INTERSECT of which an operand reads without a lock, or null. */
   String setOperator() {
     return unlocked.stream()
@@ -160,7 +166,9 @@ final class MySqlText {
       } else if (!block.tables.isEmpty()) {
         unlocked.add(block);
       }
-      if (block.lock == Lock.NONE || (block.lock == Lock.NAMED && block.tables.size() > 1)) {
+      var isPartlyLocked = block.lock == Lock.NAMED && block.tables.size() > 1;
+      hasPartlyLockedBlock |= isPartlyLocked;
+      if (block.lock == Lock.NONE || isPartlyLocked) {
         tables.reads().addAll(block.tables);
         readsCatalog |= block.hasCatalog;
       }
