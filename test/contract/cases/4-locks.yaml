@@ -103,6 +103,26 @@ cases:
       remedy: use read committed
       cause: UNION
       in: [xa]
+  - case: a join that locks only one of its tables does not read the others from an older snapshot
+    database: xa
+    steps:
+      [
+        2a SELECT free FROM stock,
+        "1a INSERT INTO booking VALUES (7, 1)",
+        1 commits,
+        2a BEGIN,
+        2a SELECT r.id FROM room r FOR UPDATE OF r,
+        2a SELECT count(b.guest) FROM room r LEFT JOIN booking b ON b.room = r.id FOR UPDATE OF r,
+        "2a INSERT INTO booking SELECT id, 2 FROM room WHERE {read} = 0",
+        2a COMMIT,
+      ]
+    joined: [1, 2]
+    holds: (SELECT count(*) FROM booking) = 1
+    aborts:
+      request: at repeatable read sends a join with `FOR UPDATE OF` after a read that has ended
+      remedy: use read committed
+      cause: FOR UPDATE OF
+      in: [xa]
   - case: '"find, then insert" runs once'
     database: xa
     steps:
