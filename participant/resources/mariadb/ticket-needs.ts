@@ -65,7 +65,7 @@ export async function ticketNeedsOf(run: RunStatements, isMysql: boolean): Promi
     `GRANT SELECT, UPDATE (state) ON ${schema}.nemcon_tickets TO USER`,
     `GRANT INSERT ON ${schema}.nemcon_marks TO USER`,
     ...((await mayCancelOthers(run)) ? [] : [`GRANT CONNECTION_ADMIN ON *.* TO ${user}`]),
-    ...((await seesAllTables(run, "here")) ? [] : [`GRANT SELECT ON ${schema}.* TO ${user}`]),
+    ...((await seesAllTables(run)) ? [] : [`GRANT SELECT ON ${schema}.* TO ${user}`]),
   ];
   const when = hasTable ? "" : " after the participant's start";
   const detail = `services join by XA as ${user}. For a service with another user, run${when}: ${forOthers.join("; ")};`;
@@ -74,13 +74,13 @@ export async function ticketNeedsOf(run: RunStatements, isMysql: boolean): Promi
 
 /** Whether this session may cancel other users' statements, and knows which of their tables are not InnoDB's. */
 export async function servesOthers(run: RunStatements): Promise<boolean> {
-  return (await mayCancelOthers(run)) && seesAllTables(run, "here");
+  return (await mayCancelOthers(run)) && seesAllTables(run);
 }
 
 /** The catalog hides a table from a user without a right on it. Only a user who may read them all learns that one is missing. */
-export async function seesAllTables(run: RunStatements, where: "here" | "everywhere"): Promise<boolean> {
+async function seesAllTables(run: RunStatements): Promise<boolean> {
   try {
-    await run(statement(`SELECT 1 FROM ${where === "here" ? "" : "nemcon_missing."}nemcon_missing`));
+    await run(statement("SELECT 1 FROM nemcon_missing"));
     return true;
   } catch (error) {
     if (error instanceof ServerRefusal) return error.errorNumber !== TABLE_DENIED;

@@ -18,7 +18,7 @@ export interface TicketSetting {
   readonly place: string;
   /** The value of `USER_NAME` for the only user who may join; null: the participant has the rights to serve all. */
   readonly user: string | null;
-  /** Whether a service may reach a table whose writes no rollback undoes. */
+  /** Whether the participant sees a table whose writes no rollback undoes. */
   readonly hasUnsafeTables: boolean;
 }
 

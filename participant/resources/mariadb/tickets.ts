@@ -16,7 +16,7 @@ import {
 } from "../sql-common/server.ts";
 import { ascii, deletionOf, type OwnedRow } from "./marks.ts";
 import { hex, preparedNames } from "./own-branches.ts";
-import { RENEW_RIGHTS, seesAllTables, servesOthers, ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
+import { RENEW_RIGHTS, servesOthers, ticketNeedsOf, TICKETS_TABLE } from "./ticket-needs.ts";
 import {
   fenceOf,
   partName,
@@ -101,7 +101,7 @@ export class MysqlTickets implements ServerTickets {
     this.setting = {
       place: String(place),
       user: isForAll ? null : String(user),
-      hasUnsafeTables: Number(hasUnsafe) === 1 || (isForAll && !(await seesAllTables(run, "everywhere"))),
+      hasUnsafeTables: Number(hasUnsafe) === 1,
     };
     this.lookedMs = Number.NEGATIVE_INFINITY;
   }

@@ -202,14 +202,13 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       partRights("blind"),
     );
     await cluster.stop("a");
-    await server().create("beyond", "CREATE TABLE far (n int) ENGINE = MyISAM");
     await sql(
       "CREATE TABLE audit (n int) ENGINE = MyISAM",
       "REVOKE ALL ON blind.* FROM blind",
       ...["marks", "nodes", "tickets"].map((table) => `GRANT ALL ON nemcon_${table} TO blind`),
       "GRANT CONNECTION_ADMIN ON *.* TO blind",
       "CREATE USER sighted",
-      ...["blind", "beyond"].map((database) => `GRANT ALL ON ${database}.* TO sighted`),
+      "GRANT ALL ON blind.* TO sighted",
     );
     await cluster.serve("a");
     expect(await takeInPart("sighted")).toContain("the grants for another user");
@@ -221,7 +220,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     const outcome = client.transact((tx) =>
       tx.on("a").invite(async (ticket) => {
         expect((await db.read(ticket))?.unsafe_tables).toBe("audit");
-        await db.part(ticket, "INSERT INTO beyond.far VALUES (1)");
+        await db.part(ticket, "INSERT INTO audit VALUES (1)");
       }),
     );
     await expect(outcome).rejects.toThrow("whose engine is not InnoDB");
