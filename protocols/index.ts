@@ -22,4 +22,3 @@ export {
 } from "./stored-texts.ts";
 export { promiseAfter, type ConvoyPromise } from "./paxos-commit/convoy.ts";
 export { mayLackVote } from "./two-phase/unscanned-branch.ts";
-export { sharedFor } from "./shared.ts";

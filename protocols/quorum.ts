@@ -11,7 +11,7 @@ import {
   type Proposal,
   type BallotValue,
 } from "./ballot.ts";
-import { withOne } from "./shared.ts";
+import { withOne } from "./lists.ts";
 import type { AcceptorGroup, Decision, NodeId } from "./transaction.ts";
 
 /** The members of a transaction (§C.2, descriptor). They never change; answers for other members do not count. */

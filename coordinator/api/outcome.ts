@@ -1,6 +1,6 @@
 /** Converts the engine's answers to outcomes for callers. Participants packed the results, which may be unreadable. */
 
-import { sharedFor, type Answer, type NodeId, type TransactionId } from "../../protocols/index.ts";
+import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { UnreadableBytes } from "../../runtime/packing/index.ts";
 import { limits, unpackResults, type OperationResult } from "../../runtime/values/index.ts";
@@ -24,7 +24,7 @@ export function outcomeOf(
   switch (answer.outcome) {
     case "committed": {
       const { heuristic } = answer;
-      const { results, sizeBytes } = returnedBy(answer.results);
+      const [results, sizeBytes] = [Object.fromEntries(answer.results), sizeBytesOf(answer.results)];
       const missing = answer.results.size < branches ? LOST : excessOf(sizeBytes);
       const outcome = { kind: "committed", transaction, results: missing === null ? results : {}, heuristic } as const;
       if (missing === null && answer.detail === undefined) return outcome;
@@ -72,13 +72,11 @@ export function resultsOf(participant: NodeId, packed: Uint8Array): readonly Ope
   );
 }
 
-/** The packed results by participant, and their size. Transactions with equal results share one object. */
-export const returnedBy = sharedFor((packed: ReadonlyMap<NodeId, Uint8Array>) => {
+export function sizeBytesOf(packed: ReadonlyMap<NodeId, Uint8Array>): number {
   let sizeBytes = 0;
   for (const result of packed.values()) sizeBytes += result.length;
-  const results: Readonly<Record<NodeId, Uint8Array>> = Object.fromEntries(packed);
-  return { results, sizeBytes };
-});
+  return sizeBytes;
+}
 
 /** The text that replaces results too large for a message; null: they fit. */
 function excessOf(bytes: number): string | null {

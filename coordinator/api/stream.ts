@@ -20,7 +20,7 @@ import {
 import type { Caller, TransactionService } from "../../service/index.ts";
 import type { OnOutcome } from "../transactions/enlistment.ts";
 import { StreamIds } from "../ids/stream-ids.ts";
-import { outcomeOf, returnedBy, unpacked } from "./outcome.ts";
+import { outcomeOf, sizeBytesOf, unpacked } from "./outcome.ts";
 import type { RefusalPace } from "../admission/pace.ts";
 import type { LocalTransactions } from "./transactions.ts";
 import type { Coordinator } from "../coordinator.ts";
@@ -242,5 +242,5 @@ function answerMessage({ tag, answer, packing = 0 }: Answer): proto.TaggedAnswer
 }
 
 function resultBytes(answer: EngineAnswer): number {
-  return ANSWER_BYTES + (answer.outcome === "committed" ? returnedBy(answer.results).sizeBytes : 0);
+  return ANSWER_BYTES + (answer.outcome === "committed" ? sizeBytesOf(answer.results) : 0);
 }

@@ -42,7 +42,7 @@ import {
   twoLastResources,
   viewInDoubt,
 } from "./last-resource.ts";
-import { sharedFor, sharedNames, withOne } from "../shared.ts";
+import { withOne } from "../lists.ts";
 import type { Presumption } from "./presumption.ts";
 
 /** Phases in which nothing is decided. */
@@ -140,11 +140,9 @@ function joinOrAnswer(state: State, replies: readonly ReplyId[]): CoordinatorSte
   return { state, effects: fresh.map((to) => ({ kind: "reply", to, answer: answerOf(state) })) };
 }
 
-const shared = sharedNames();
-
 /** In the order of the branches. */
 function participantsOf(branches: readonly BranchPlan[]): readonly NodeId[] {
-  return shared(branches.map(({ participant }) => participant));
+  return branches.map(({ participant }) => participant);
 }
 
 function branchOf({ branches }: Descriptor, participant: NodeId): BranchPlan | undefined {
@@ -233,19 +231,13 @@ function hasVoted({ votes }: State, node: NodeId): boolean {
   return false;
 }
 
-const commits = sharedFor((members: readonly NodeId[]) => ({
-  sends: members.map((to): Send => ({ to, body: decisionOf("commit") })),
-  records: [{ record: { kind: "commit", participants: members }, force: true }] as const,
-}));
-
-const afterDecision = sharedFor(({ acknowledgementMs, retryCapMs }: Times): readonly TimerStep[] => [
-  { cancel: "vote" },
-  { set: "acknowledgement", ...backoff(acknowledgementMs, retryCapMs, 0) },
-]);
+function afterDecision({ acknowledgementMs, retryCapMs }: Times): readonly TimerStep[] {
+  return [{ cancel: "vote" }, { set: "acknowledgement", ...backoff(acknowledgementMs, retryCapMs, 0) }];
+}
 
 function commit(rules: Presumption, env: Env, state: State): CoordinatorStep {
   const { members } = state;
-  const { sends, records } = commits(members);
+  const sends = members.map((to): Send => ({ to, body: decisionOf("commit") }));
   const effects = replies(state, committed(state));
   // Presumed commit: no record means commit from here on, so the outcome row is the only record and nothing waits for
   // acknowledgements.
@@ -253,7 +245,7 @@ function commit(rules: Presumption, env: Env, state: State): CoordinatorStep {
     return { state: null, closed: { outcome: closedAs("committed", null, members), force: true }, sends, effects };
   return {
     state: { ...state, phase: "committing", unacknowledged: members, replies: [], attempt: 0 },
-    records,
+    records: [{ record: { kind: "commit", participants: members }, force: true }],
     sends,
     timers: afterDecision(env.times),
     effects,
@@ -543,25 +535,13 @@ function answerOf(state: State): Answer {
 
 function committed(state: State): Answer {
   const heuristic = state.reports.length > 0;
-  return heuristic ? { outcome: "committed", results: resultsOf(state), heuristic } : committedWith(resultsOf(state));
+  return { outcome: "committed", results: resultsOf(state), heuristic };
 }
 
-const committedWith = sharedFor((results: ReadonlyMap<NodeId, Uint8Array>): Answer => {
-  return { outcome: "committed", results, heuristic: false };
-});
-
-/** What the last transaction returned, which most others return, too: how many rows changed. */
-let recentResults: ReadonlyMap<NodeId, Uint8Array> = new Map();
-
 function resultsOf({ votes }: State): ReadonlyMap<NodeId, Uint8Array> {
-  let same = 0;
-  for (const { from, result } of votes)
-    if (recentResults.get(from) === result) same += 1;
-    else if (result.length > 0) same = Number.NaN;
-  if (same === recentResults.size) return recentResults;
   const results = new Map<NodeId, Uint8Array>();
   for (const { from, result } of votes) if (result.length > 0) results.set(from, result);
-  return (recentResults = results);
+  return results;
 }
 
 function aborted({ reason, detail, participant }: Cause): Answer {
@@ -577,14 +557,9 @@ function closedAs(
   cause: Pick<Cause, "reason" | "detail"> | null,
   participants: readonly NodeId[],
 ): OutcomeRow {
-  if (outcome === "committed") return committedRow(participants);
-  const { reason, detail } = cause ?? { reason: null, detail: "" };
+  const { reason, detail } = outcome === "aborted" && cause !== null ? cause : { reason: null, detail: "" };
   return { outcome, reason, detail, result: null, participants, until: "retention" };
 }
-
-const committedRow = sharedFor((participants: readonly NodeId[]): OutcomeRow => {
-  return { outcome: "committed", reason: null, detail: "", result: null, participants, until: "retention" };
-});
 
 const decisionBodies: Readonly<Record<Decision, Message>> = {
   commit: { kind: "decision", decision: "commit" },

@@ -6,7 +6,6 @@ import { heuristicView, type HeuristicBranch } from "../heuristic-branch.ts";
 import type { Effect, ReplyId, Send, Step, Times, TimerStep, View } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { ParticipantRecord } from "../record.ts";
-import { sharedFor } from "../shared.ts";
 import type { AbortReason, OutcomeRow, Decision, NodeId } from "../transaction.ts";
 
 export interface State extends HeuristicBranch {
@@ -74,9 +73,9 @@ export function acknowledgement(to: NodeId, decision: Decision, heuristic: strin
   return { to, body: heuristic === null ? acknowledgements[decision] : { kind: "ack", decision, heuristic } };
 }
 
-export const committedRow = sharedFor((participants: readonly NodeId[]): OutcomeRow => {
+export function committedRow(participants: readonly NodeId[]): OutcomeRow {
   return { outcome: "committed", reason: null, detail: "", result: null, participants, until: "closed" };
-});
+}
 
 export function view(state: State): View {
   const shown = {
@@ -97,6 +96,6 @@ export function view(state: State): View {
   };
 }
 
-export const whileInDoubt = sharedFor(({ decisionMs, retryCapMs }: Times): readonly TimerStep[] => [
-  { set: "decision", ...backoff(decisionMs, retryCapMs, 0) },
-]);
+export function whileInDoubt({ decisionMs, retryCapMs }: Times): readonly TimerStep[] {
+  return [{ set: "decision", ...backoff(decisionMs, retryCapMs, 0) }];
+}
