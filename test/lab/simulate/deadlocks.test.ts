@@ -21,7 +21,9 @@ async function race(seed: number, works: readonly SimulatedWork[], planted: Plan
     answered: (id: string, answer: { outcome: string; reason?: string }) =>
       void told.set(id, told.get(id) ?? { outcome: answer.reason ?? answer.outcome, isLate: probe.nowMs() > 1_000 }),
   };
-  const setup = { withoutPrepare: [], withoutJoin: [], participants: 3, idleMs: 4_000, lockWaitMs: LOCK_WAIT_MS };
+  // Slow handovers in a row would take as long as a lock's wait.
+  const ordinary = { withoutPrepare: [], withoutJoin: [], withHandover: [] };
+  const setup = { ...ordinary, participants: 3, idleMs: 4_000, lockWaitMs: LOCK_WAIT_MS };
   const { violations } = await runSchedule(
     {
       ...drawn,
