@@ -155,7 +155,7 @@ const nearestToMariadb = {
   "session-watch": pure("session-watch", "mariadb"),
   statements: ofTranslation,
   "lock-waits": onServer("xa/parts", "xa/set-up", "mariadb-session"),
-  ticket: onServer("xa/parts", "xa/set-up"),
+  ticket: onServer("xa/store", "xa/parts", "xa/set-up"),
   values: [...pure("values", "mariadb"), ...onServer("mariadb-session")],
   "": onServer("mariadb-session"),
 };

@@ -291,7 +291,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     const detailWith = async (parts: string) => {
       const { client, name } = await site(`hint_${parts}`, { flags: { parts } });
       const tx = await client.begin();
-      await expect(tx.on(name).invite(refuse)).rejects.toThrow();
+      await expect(tx.on(name).invite(refuse)).rejects.toThrow("It is unknown");
       return JSON.stringify(await tx.commit());
     };
     expect(await detailWith("refused")).toContain("--parts allowed");

@@ -1,0 +1,175 @@
+/** What the participant's store of tickets answers in each state of a ticket's row, on a real MySQL. */
+
+import { createConnection, type SqlError } from "mariadb";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { partName } from "../../../../participant/resources/mariadb/ticket-script.ts";
+import { MysqlTickets } from "../../../../participant/resources/mariadb/tickets.ts";
+import {
+  ServerRefusal,
+  type RunStatements,
+  type SqlServerOptions,
+} from "../../../../participant/resources/sql-common/server.ts";
+import { hashOfTicket } from "../../../../runtime/values/index.ts";
+import { isMissing } from "../../../support/database-servers.ts";
+import { xaHolder } from "../../../support/xa-holder.ts";
+import { until } from "../cluster.ts";
+import { sharedServer } from "../enlist/servers.ts";
+import { STOCK, TAKE } from "./site.ts";
+
+const [OWNER, EARLIER] = ["o".repeat(22), "e".repeat(22)];
+const ID = "t/1";
+const NAME = partName(OWNER, ID);
+const TABLES = [
+  ...STOCK,
+  "CREATE TABLE nemcon_marks (owner char(22), id varchar(100), PRIMARY KEY (owner, id))",
+  "CREATE TABLE nemcon_nodes (owner char(22), participant text)",
+];
+
+describe.skipIf(isMissing("mysql"))("on MySQL", () => {
+  const server = sharedServer("mysql");
+
+  async function opened(database: string, ...setUp: string[]) {
+    await server().create(database, ...TABLES, ...setUp);
+    const own = await createConnection(server().urlOf(database).replace(/^\w+/, "mariadb"));
+    const db = await xaHolder(server().urlOf(database));
+    onTestFinished(async () => {
+      for (const each of [() => own.destroy(), db.close]) each();
+      for (const name of await server().prepared()) await server().endByHand(database, name, "ROLLBACK");
+      await server().sql("", `DROP DATABASE ${database}`);
+    });
+    const sent: string[] = [];
+    const run: RunStatements = async (...statements) => {
+      let result: unknown[][] & { affectedRows?: number } = [];
+      for (const each of statements) {
+        sent.push(each.text);
+        result = await own.query({ sql: each.text, rowsAsArray: true }).catch((error: SqlError) => {
+          const failure = { sqlState: error.sqlState ?? "", errorNumber: error.errno };
+          throw new ServerRefusal("STATEMENT_REFUSED", error.message, failure, each);
+        });
+      }
+      const rows = Array.isArray(result) ? result.map((row) => row.map(String)) : [];
+      return { rows, columns: [], rowsAffected: result.affectedRows ?? 0 };
+    };
+    const storeOf = (owner: string, hasParts?: boolean) =>
+      new MysqlTickets({ owner, warn: () => undefined, hasParts } as unknown as SqlServerOptions, () => true);
+    const store = storeOf(OWNER, true);
+    await store.setUp(run);
+    const give = (id = ID, by = store) => by.give(run, [id], [hashOfTicket(id)]);
+    await give();
+    const look = async () => (await store.look(run, [ID]))[0]?.kind;
+    const sql = (...texts: string[]) => server().sql(database, ...texts);
+    /** @returns the statements that this work has sent */
+    const sentBy = async (work: () => Promise<unknown>) => {
+      sent.length = 0;
+      await work();
+      return [...sent];
+    };
+    return { store, storeOf, run, db, give, look, sql, sentBy, withdraw: () => store.withdraw(run, ID) };
+  }
+
+  test("a part that has lost its fence is at work until the server lists it", async () => {
+    const { store, db, look } = await opened("unfenced");
+    const row = await db.join(ID);
+    await db.sql("DO RELEASE_ALL_LOCKS()");
+    expect([await look(), store.takeProof(NAME)]).toEqual(["working", false]);
+    await db.run(row.last);
+    expect([await look(), store.takeProof(NAME), store.takeProof(NAME)]).toEqual(["prepared", true, false]);
+  });
+
+  test("a ticket is withdrawn only when no part holds its row, and stays so", async () => {
+    const { store, db, look, withdraw, sentBy } = await opened("withdrawn");
+    const row = await db.join(ID);
+    expect(await sentBy(async () => expect(await withdraw()).toBe("held"))).not.toContainEqual(
+      expect.stringContaining("KILL"),
+    );
+    await db.run(row.last);
+    await look();
+    expect([await withdraw(), store.takeProof(NAME)]).toEqual(["held", false]);
+    await server().endByHand("withdrawn", NAME, "ROLLBACK");
+    expect([await withdraw(), await withdraw(), await look()]).toEqual(["withdrawn", "withdrawn", "rolled-back"]);
+  });
+
+  test("a ticket is gone if its part has committed, or its row or its table is missing", async () => {
+    const { store, run, db, withdraw, sql } = await opened("gone");
+    await db.part(ID, TAKE);
+    await server().endByHand("gone", NAME, "COMMIT");
+    expect([await withdraw(), await store.withdraw(run, "other/1")]).toEqual(["gone", "gone"]);
+    await sql("ALTER TABLE nemcon_tickets DROP state");
+    await expect(withdraw()).rejects.toThrow("state");
+    await sql("DROP TABLE nemcon_tickets");
+    expect(await withdraw()).toBe("gone");
+  });
+
+  test("a cancellation reads no table, and outlives a refused KILL but not a lost connection", async () => {
+    const { store, run, db, withdraw, sql, sentBy } = await opened("cancelled");
+    await db.join(ID);
+    const slept = db.sql("SELECT SLEEP(600)");
+    const isAsleep = "SELECT 1 FROM information_schema.processlist WHERE info = 'SELECT SLEEP(600)'";
+    await until("it sleeps", async () => (await sql(isAsleep)).length > 0);
+    const killing = (instead: RunStatements): RunStatements => {
+      return (first, ...rest) => (first.text.startsWith("KILL") ? instead(first) : run(first, ...rest));
+    };
+    const ofNobody = killing((kill) => run({ ...kill, text: "KILL QUERY 4000000000" }));
+    expect(await store.withdraw(ofNobody, ID)).toBe("held");
+    const lost = killing(() => Promise.reject(new Error("The connection is lost.")));
+    await expect(store.withdraw(lost, ID)).rejects.toThrow("lost");
+    expect(await sentBy(withdraw)).not.toContainEqual(expect.stringContaining("nemcon_tickets"));
+    expect(await slept).toEqual([["1"]]);
+  });
+
+  test("a rollback ends the ticket of an earlier journal, and leaves an own one to its branch", async () => {
+    const { store, storeOf, run, give, sql } = await opened("noted");
+    await give(ID, storeOf(EARLIER, true));
+    const states = async () => (await sql("SELECT state FROM nemcon_tickets ORDER BY owner")).join();
+    await storeOf(OWNER).noteRollback(run, partName(EARLIER, ID));
+    await store.noteRollback(run, NAME);
+    expect(await states()).toBe("unused,unused");
+    await store.noteRollback(run, partName(EARLIER, ID));
+    expect(await states()).toBe("aborted,unused");
+  });
+
+  test("without the setting the store declines, and sends nothing", async () => {
+    const { storeOf, run, give, sentBy } = await opened("unoffered");
+    const store = storeOf(OWNER);
+    const sent = await sentBy(async () => {
+      await store.tidy(run);
+      expect([await give("u/1", store), await store.ids(run), store.canBeJoined]).toEqual(["declined", null, false]);
+    });
+    expect(sent).toEqual([]);
+  });
+
+  test("a part checks for writes that can't be undone only on a server that has such a table", async () => {
+    const { storeOf, db, give, sql } = await opened("safe");
+    expect((await db.read(ID))?.last).toMatch(/^XA END/);
+    await server().create("unsafe", "CREATE TABLE audit (n int) ENGINE = MyISAM");
+    onTestFinished(async () => void (await server().sql("", "DROP DATABASE unsafe")));
+    await give("u/1", storeOf(OWNER, true));
+    await expect(db.part("u/1", "INSERT INTO unsafe.audit VALUES (1)")).rejects.toThrow("not InnoDB");
+    expect(await sql("XA RECOVER")).toEqual([]);
+  });
+
+  test("a ticket costs one statement, and a look at the engines every two seconds", async () => {
+    const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+    onTestFinished(() => clock.mockRestore());
+    const { give, sentBy } = await opened("cheap");
+    clock.mockReturnValue(2_000);
+    expect(await sentBy(() => give("u/1"))).toHaveLength(1);
+    clock.mockReturnValue(2_001);
+    expect(await sentBy(() => give("v/1"))).toHaveLength(2);
+    expect(await sentBy(() => expect(give("v/1")).rejects.toThrow("Duplicate"))).toHaveLength(1);
+  });
+
+  test("ended rows are deleted after a minute, in statements of a bounded size", async () => {
+    const clock = vi.spyOn(performance, "now").mockReturnValue(0);
+    onTestFinished(() => clock.mockRestore());
+    const { store, run, sql, sentBy } = await opened("many");
+    const ids = Array.from({ length: 600 }, (_, at) => `t${at}/1`);
+    await store.give(run, ids, ids.map(hashOfTicket));
+    await sql("UPDATE nemcon_tickets SET state = 'aborted'");
+    const deletions = async () => (await sentBy(() => store.tidy(run))).filter((text) => text.startsWith("DELETE"));
+    expect(await deletions()).toEqual([]);
+    clock.mockReturnValue(60_000);
+    expect((await deletions()).map((text) => text.split("UNION ALL").length)).toEqual([500, 101]);
+    expect(await sql("TABLE nemcon_tickets")).toEqual([]);
+  });
+});
