@@ -142,12 +142,12 @@ class _Api:
             held = OutcomeUnknown("KEY_IN_PROGRESS", detail)
             held.retryable = True
             raise held
+        if answer.get("outcome") == "aborted":
+            raise TransactionAborted(reason, detail, reason in REPEATED_ABORTS)
         if response.status >= 300:
             refusal = NemconError(reason, detail, answer.get("retryable", False))
             refusal._abort_reason = answer.get("abortReason", "")
             raise refusal
-        if answer.get("outcome") == "aborted":
-            raise TransactionAborted(reason, detail, reason in REPEATED_ABORTS)
         return answer
 
     def _no_answer(self, error: Exception) -> str:
