@@ -9,7 +9,9 @@ lint:
     - SERVICE_SUFFIX
 breaking:
   use:
+    # A field may be deleted if its number and its name are reserved.
     - FILE
+    - FIELD_NO_DELETE_UNLESS_NAME_RESERVED
+    - FIELD_NO_DELETE_UNLESS_NUMBER_RESERVED
   except:
-    # Older releases leave the option out, which means the same package. test/proto/options.test.ts holds its value.
-    - FILE_SAME_JAVA_PACKAGE
+    - FIELD_NO_DELETE

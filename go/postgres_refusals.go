@@ -53,9 +53,6 @@ func (s *postgresSession) admit(facts sqltext.Facts, values []any, within *savep
 		detail = "LOCK TABLE needs the isolation level read committed, since the snapshot is older than the lock."
 	case calls("pg_advisory_lock", "pg_try_advisory_lock"):
 		detail = "A session's advisory lock would end before the decision. Use pg_advisory_xact_lock."
-	case calls("nemcon.join"):
-		detail = "The request joins a second time, as by Joined or Handle of a copied recipe. " +
-			"Delete joined.go and proxied.go, which this module replaces."
 	default:
 		return localSettings(facts.Settings, values)
 	}

@@ -11,25 +11,21 @@ export function tierOf({ TIER, CI }: Readonly<Record<string, string | undefined>
   return tier;
 }
 
-const NEEDS_HISTORY = "It installs and runs earlier releases from git's history, which a shallow clone lacks.";
-
 /** The only files that CI leaves out, each with its reason. */
 export const soakOnly: Readonly<Record<string, string>> = {
   "test/soak/brokers.test.ts": "It downloads and starts Kafka and RabbitMQ, which takes minutes at any size.",
   "test/soak/compare-figures.test.ts": "Its statistics need 45 runs on a machine that does nothing else.",
   "test/soak/compare-situations.test.ts": "Its verdicts need a machine that keeps up a fixed rate of transactions.",
-  "test/soak/enlist-upgrade.test.ts": NEEDS_HISTORY,
   "test/soak/image.test.ts": "It builds the container image, which needs root and buildah.",
   "test/soak/install.test.ts": "It installs the package in eight ways, and downloads two more versions of Node.",
-  "test/soak/ticket-upgrade.test.ts": NEEDS_HISTORY,
-  "test/soak/upgrade.test.ts": NEEDS_HISTORY,
+  "test/soak/upgrade.test.ts":
+    "It installs and runs the release before from git's history, which a shallow clone lacks.",
 };
 
 /** Files that `npm test` leaves to CI, since they start many processes, wait for database servers, or search long. */
 const fromCiOn = [
   "test/system/**/!(transactions|kill-at-random).test.ts",
   "test/released/system/**/*.test.ts",
-  "test/released/surface.test.ts",
   "test/cli/{compare,compile-cache,completion,explore,launcher,lock,messages,serve,simulate,tx}.test.ts",
   "test/client/tickets-ahead.test.ts",
   "test/conformance/{crash-points,machines}.test.ts",

@@ -11,7 +11,6 @@ use Illuminate\Mail\Events\MessageSending;
 use Illuminate\Session\Middleware\StartSession;
 use Illuminate\Support\ServiceProvider as BaseServiceProvider;
 use Nemcon\Laravel\Internal\Calls;
-use Nemcon\Laravel\Internal\CopiedRecipe;
 use Nemcon\Laravel\Internal\Current;
 use Nemcon\Laravel\Internal\HeldMail;
 use Nemcon\Laravel\Internal\Middleware;
@@ -41,7 +40,6 @@ final class ServiceProvider extends BaseServiceProvider
 
     public function boot(): void
     {
-        CopiedRecipe::refuse(array_keys($this->app->getLoadedProviders()));
         $this->publishes([self::SETTINGS => $this->app->configPath('nemcon.php')], 'nemcon');
         $this->app->make(Kernel::class)->prependMiddleware(Middleware::class);
         $manager = $this->app['db'];

@@ -1,12 +1,8 @@
 # frozen_string_literal: true
 
-require_relative "nemcon/copied_recipe"
-
 # Lets the requests of a Rails application on PostgreSQL, MySQL or SQLite join nemcon's transactions. Handlers need no
 # change: a request with the header Nemcon-Ticket joins by itself. The calls below also work without a ticket.
 module Nemcon
-  CopiedRecipe.refuse
-
   # The settings in `config.nemcon`.
   #
   # @!attribute independent_databases

@@ -1,8 +1,12 @@
-/** Today's servers and library together with those of the releases, which are built from the history (docs/operate/upgrading.md). */
+/** Today's servers and library together with those of the release before, which is built from the history (docs/operate/upgrading.md). */
 
+import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
+import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Client, Outcome } from "../../client/index.ts";
+import type * as Orm from "../../orm/index.ts";
+import { sharedOrms, sharedServer, type Untyped } from "../integration/databases/enlist/servers.ts";
 import { ReleaseCluster, type Layout } from "../released/data/cluster.ts";
 import { releaseOf, type Release } from "../released/data/release.ts";
 import { temporaryDirectory } from "../runtime/journal/journals.ts";
@@ -12,8 +16,8 @@ import { progresses, type Server } from "../system/processes.ts";
 const TABLE = "CREATE TABLE entry (number INTEGER NOT NULL)";
 /** Ends a test that hangs, and bounds no time. */
 const LONG_MS = 3_600_000;
-// The library of 55c67ae goes through a proxy for gRPC, and the tests name one that is not there.
-delete process.env["grpc_proxy"];
+/** The commit of 0.24.0. */
+const RELEASE_BEFORE = "58022860";
 const today = await releaseOf(null);
 
 async function clusterOf(layout: Omit<Layout, "directory">): Promise<ReleaseCluster> {
@@ -39,16 +43,16 @@ const entry = (participant: string, number: number) => ({
   participant,
   operations: [{ sql: "INSERT INTO entry VALUES (?)", parameters: [number] }],
 });
-/** With a boolean and a result, for which releases from 0.3.0 on write notes. */
+/** With a boolean and a result, for which the library writes notes. */
 const noted = (participant: string, number: number) => ({
   participant,
   operations: [...entry(participant, number).operations, { sql: "SELECT ? = (1 = 1)", parameters: [true] }],
 });
 
 test.skipIf(serverKinds.some(isMissing))(
-  "a cluster of c4ef35d is upgraded node by node under load, and taken back: every answer is true",
+  "a cluster of the release before is upgraded node by node under load, and taken back: every answer is true",
   async () => {
-    const released = await releaseOf("c4ef35d");
+    const released = await releaseOf(RELEASE_BEFORE);
     const servers = await Promise.all(serverKinds.map((kind) => startServer(kind)));
     onTestFinished(async () => void (await Promise.all(servers.map((server) => server.close()))));
     for (const server of servers) await server.create("bank", TABLE);
@@ -93,9 +97,7 @@ test.skipIf(serverKinds.some(isMissing))(
         inDoubt.push(...ids);
         return new Set(ids.map((id) => id.includes("-"))).size === 2;
       });
-      // A participant of a database server goes back before 0.10.0 only after a clean stop.
-      const needsStop = command === released.command && serverKinds.some((kind) => kind === server.name);
-      await server.kill(needsStop ? "SIGTERM" : "SIGKILL");
+      await server.kill("SIGKILL");
       slow!.signal("SIGCONT");
       await cluster.start([server], command);
       await progresses(
@@ -155,106 +157,114 @@ test.skipIf(serverKinds.some(isMissing))(
   LONG_MS,
 );
 
-test(
-  "a keyed request with a boolean is the same one at a coordinator of c4ef35d and at today's, for both libraries",
-  async () => {
-    const released = await releaseOf("c4ef35d");
-    const cluster = await clusterOf({ coordinators: ["old", "new"], databases: { a: null } });
-    cluster.named("old").command = released.command;
-    await cluster.start();
-    const clients = [today, released].flatMap(({ connect }) => cluster.addresses.map((address) => connect(address)));
-    onTestFinished(() => clients.forEach((client) => client.close()));
-    for (const client of clients) await linked(cluster, client);
-    for (const [number, first] of clients.entries()) {
-      const request = { key: `request-${number}`, branches: [noted("a", number)], timeoutMs: 60_000 };
-      const { transaction } = await first.submit(request);
-      for (const client of clients)
-        expect(await client.submit(request)).toMatchObject({ kind: "committed", transaction });
-    }
-  },
-  LONG_MS,
-);
+const SCHEMA = ["CREATE TABLE stock (id int PRIMARY KEY, sold int)", "INSERT INTO stock VALUES (1, 0)"];
+const PARTICIPANTS = ["own", "branch", "maria"] as const;
 
-test(
-  "a coordinator of c4ef35d, which would ignore keyAt, is refused",
-  async () => {
-    const cluster = await clusterOf({ coordinators: ["old"], databases: { a: null, b: null } });
-    await cluster.start(cluster.servers, (await releaseOf("c4ef35d")).command);
-    const client = clientOf(today, cluster);
-    await linked(cluster, client);
-    const keyed = { key: "k", keyAt: "b" };
-    await expect(client.transact(() => Promise.resolve(), keyed)).rejects.toMatchObject({ reason: "VERSION_MISMATCH" });
-    await expect(client.submit({ ...keyed, branches: [entry("a", 1)] })).rejects.toThrow("has no operations");
-  },
-  LONG_MS,
-);
+async function sell(pool: Untyped): Promise<void> {
+  const db = await (pool instanceof Pool ? pool.connect() : pool.getConnection());
+  try {
+    await db.query("BEGIN");
+    const result = await db.query("SELECT sold FROM stock");
+    await db.query(`UPDATE stock SET sold = ${(result.rows ?? result[0])[0].sold + 1}`);
+    await db.query("COMMIT");
+  } finally {
+    db.release();
+  }
+}
 
-describe("55c67ae", { timeout: LONG_MS }, () => {
-  const layout = { coordinators: ["c"], databases: { a: null, b: null } };
+describe.skipIf(isMissing("postgres") || isMissing("mariadb"))("on every route", () => {
+  const [postgres, mariadb, need] = [sharedServer("postgres"), sharedServer("mariadb"), sharedOrms("mysql2/promise")];
+  const serverOf = (name: string) => (name === "maria" ? mariadb() : postgres());
 
-  test("its library works with today's servers", async () => {
-    const cluster = await clusterOf(layout);
-    await cluster.start();
-    const client = clientOf(await releaseOf("55c67ae"), cluster);
-    await linked(cluster, client);
-    for (const [number, protocol] of ["", "2pc", "3pc", "paxos-commit", "paxos-commit-fast"].entries()) {
-      const read = {
-        participant: "b",
-        operations: [{ sql: "INSERT INTO entry VALUES (:n) RETURNING number", parameters: { n: number } }],
-      };
-      const outcome = await client.submit({ protocol, branches: [entry("a", number), read] });
-      expect(outcome, protocol).toMatchObject({ kind: "committed", results: { b: [{ rows: [[number]] }] } });
-      const work: Parameters<Client["transact"]>[0] = (tx) =>
-        tx.on("a").sql("DELETE FROM entry", [], { expect: { rows: 1 } });
-      expect(await client.transact(work, { protocol }), protocol).toMatchObject({ kind: "committed" });
-      expect((await client.transaction(outcome.transaction!)).state).toMatch(/^commit/);
-    }
-  });
-
-  test("its library learns the outcomes of submits that were under way when the coordinator was killed", async () => {
-    const cluster = await clusterOf(layout);
-    await cluster.start();
-    const client = clientOf(await releaseOf("55c67ae"), cluster);
-    await linked(cluster, client);
-    // While it is suspended, the restarted coordinator's journal is not confirmed.
-    cluster.named("b").signal("SIGSTOP");
-    const submit = (number: number) =>
-      client.submit({ branches: [entry("a", number), entry("b", number)], timeoutMs: 60_000 });
-    const outcome = submit(1);
-    await cluster.until("a has prepared", async () => (await cluster.branches("a"))?.length === 1);
-    await cluster.named("c").kill();
-    await cluster.start(cluster.coordinators);
-    await cluster.until("it is decided", async () => (await cluster.branches("a"))?.length === 0);
-    cluster.named("b").signal("SIGCONT");
-    const { kind } = await outcome;
-    await cluster.settled();
-    expect(kind).toBe(cluster.read("a", "SELECT number FROM entry").length === 1 ? "committed" : "aborted");
-  });
-
-  test.each(["a", "c"])("its server %s stops when it dials one of today's, and names the upgrade", async (name) => {
-    const cluster = await clusterOf(layout);
-    const server = cluster.named(name);
-    await cluster.start(name === "c" ? cluster.acceptors : cluster.coordinators);
-    server.command = (await releaseOf("55c67ae")).command;
-    void server.start();
-    expect((await server.ended).code).toBe(78);
-    expect(server.stderr).toContain("Upgrade it: stop all servers of that release");
-    await cluster.start([server], today.command);
-  });
-
-  test("today's participant is not ready with its coordinator, and today's library is refused", async () => {
-    const cluster = await clusterOf(layout);
-    await cluster.start([...cluster.acceptors, ...cluster.coordinators], (await releaseOf("55c67ae")).command);
-    const participant = cluster.named("a");
-    void participant.start();
-    await cluster.until("it says why", () => Promise.resolve(/Not ready.*55c67ae/.test(participant.stderr)));
-    expect(participant.stdout).not.toContain('"ready":true');
-    const client = clientOf(today, cluster);
-    const refused = {
-      reason: "VERSION_MISMATCH",
-      message: expect.stringContaining("upgrade the servers first") as string,
+  test("libraries of both releases commit and abort, through an upgrade and a downgrade", async () => {
+    const [released, today] = [await releaseOf(RELEASE_BEFORE), await releaseOf(null)];
+    for (const name of PARTICIPANTS) await serverOf(name).create(name, ...SCHEMA);
+    const databases = {
+      own: postgres().urlOf("own"),
+      branch: postgres().urlOf("branch"),
+      maria: `${mariadb().urlOf("maria")}?collation=utf8mb4_unicode_ci`,
     };
-    await expect(client.submit({ branches: [entry("a", 1)] })).rejects.toMatchObject(refused);
-    await expect(client.transact(() => Promise.resolve(), { key: "k" })).rejects.toMatchObject(refused);
+    const cluster = await ReleaseCluster.open({ directory: temporaryDirectory(), coordinators: ["c"], databases });
+    onTestFinished(() => cluster.kill());
+    let sold = 0;
+    for (const servers of [released, today, released]) {
+      await cluster.start(cluster.servers, servers.command);
+      for (const library of [released, today]) {
+        const { enlist } = (await import(
+          new URL("../orm/index.ts", pathToFileURL(library.command)).href
+        )) as typeof Orm;
+        const client = library.connect(cluster.addresses, { defaultTimeoutMs: 60_000 });
+        onTestFinished(() => client.close());
+        const callees = PARTICIPANTS.map((participant) => {
+          const url = serverOf(participant).urlOf(participant);
+          const pool =
+            participant === "maria" ? need("mysql2/promise").createPool(url) : new Pool({ connectionString: url });
+          onTestFinished(() => pool.end());
+          const service = enlist(pool, { client, participant, route: participant === "own" ? "own" : "branch" });
+          return { participant, call: (ticket: string) => service.join(ticket, () => sell(pool)) };
+        });
+        for (const name of PARTICIPANTS)
+          await cluster.until(`${name} answers`, () => client.query(name, "SELECT 1").then(Boolean, () => false));
+        const order = (isCancelled: boolean) =>
+          client.transact(async (tx) => {
+            for (const { participant, call } of callees) await tx.on(participant).invite(call);
+            if (isCancelled) throw new Error("cancelled");
+          });
+        await expect(order(true)).rejects.toThrow("cancelled");
+        expect(await order(false)).toMatchObject({ kind: "committed" });
+        sold += 1;
+        for (const name of PARTICIPANTS)
+          expect(await serverOf(name).sql(name, "SELECT sold FROM stock FOR UPDATE"), name).toEqual([[String(sold)]]);
+      }
+      await Promise.all(cluster.servers.map((server) => server.kill()));
+    }
+  });
+
+  test("libraries of both releases find each other's keys, through an upgrade and a downgrade", async () => {
+    const [released, today] = [await releaseOf(RELEASE_BEFORE), await releaseOf(null)];
+    const databases = { home: postgres().urlOf("home"), other: postgres().urlOf("other") };
+    for (const name of Object.keys(databases)) await postgres().create(name, ...SCHEMA);
+    const cluster = await ReleaseCluster.open({ directory: temporaryDirectory(), coordinators: ["c"], databases });
+    onTestFinished(() => cluster.kill());
+    let steps = 0;
+    for (const [coordinator, participants] of [
+      [released, released],
+      [today, released],
+      [today, today],
+      [released, today],
+    ] as const) {
+      for (const server of cluster.servers)
+        await cluster.start([server], (server.name === "c" ? coordinator : participants).command);
+      for (const library of [released, today]) {
+        const { enlist } = (await import(
+          new URL("../orm/index.ts", pathToFileURL(library.command)).href
+        )) as typeof Orm;
+        const client = library.connect(cluster.addresses, { defaultTimeoutMs: 60_000 });
+        const home = new Pool({ connectionString: databases.home });
+        const other = new Pool({ connectionString: databases.other });
+        const { transact } = enlist(home, { client, participant: "home" });
+        const { join } = enlist(other);
+        const works: Parameters<typeof transact>[0][] = [
+          () => sell(home),
+          (tx) => tx.on("other").invite((ticket) => join(ticket, () => sell(other))),
+          (tx) => tx.on("other").sql("UPDATE stock SET sold = sold + 1"),
+        ];
+        for (const name of Object.keys(databases))
+          await cluster.until(`${name} answers`, () => client.query(name, "SELECT 1").then(Boolean, () => false));
+        steps += 1;
+        for (let step = 1; step <= steps; step += 1)
+          for (const [at, work] of works.entries()) {
+            const outcome = await transact((tx) => Promise.resolve(work(tx)).then(() => steps), {
+              key: `${step}-${at}`,
+            });
+            expect(outcome, `work ${at} in step ${steps}`).toMatchObject({ kind: "committed", value: step });
+          }
+        await Promise.all([home.end(), other.end()]);
+        client.close();
+      }
+      expect(await postgres().sql("home", "SELECT sold FROM stock")).toEqual([[String(steps)]]);
+      expect(await postgres().sql("other", "SELECT sold FROM stock")).toEqual([[String(2 * steps)]]);
+      await Promise.all(cluster.servers.map((server) => server.kill()));
+    }
   });
 });

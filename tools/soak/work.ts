@@ -2,8 +2,8 @@
 
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { readManifest } from "../spec/manifest.ts";
-import { moduleOf } from "../surface/checkout.ts";
 import { soakOnly } from "../tiers.ts";
 
 /** One run of Node, in the root of the repository. */
@@ -64,7 +64,9 @@ function configuration(name: string): Job {
 
 /** All that CI leaves out, or that does more in the soak. A new test file is found by what it imports. */
 export async function kindsIn(root: string): Promise<Kind[]> {
-  const { workloads } = await moduleOf<{ readonly workloads: readonly string[] }>(root, "cli/commands/simulate.ts");
+  const { workloads } = (await import(pathToFileURL(join(root, "cli/commands/simulate.ts")).href)) as {
+    readonly workloads: readonly string[];
+  };
   const files = globSync("test/**/*.test.ts", { cwd: root, exclude: Object.keys(soakOnly) })
     .filter((file) => DOES_MORE.test(readFileSync(join(root, file), "utf8")))
     .toSorted();

@@ -31,9 +31,7 @@ module Nemcon
     config.nemcon = Settings.new(independent_databases: %w[cache])
     config.app_middleware.insert_before ActionDispatch::Callbacks, Middleware
     config.app_middleware.unshift FinalResponse
-    config.before_initialize { CopiedRecipe.refuse }
     config.after_initialize do |app|
-      CopiedRecipe.refuse
       raise "nemcon-rails needs the isolation_level :thread." if app.config.active_support.isolation_level == :fiber
     end
 

@@ -20,10 +20,6 @@ use Throwable;
 
 require __DIR__ . '/../../../php/tests/autoload.php';
 class_exists(\GuzzleHttp\Client::class) || require 'GuzzleHttp/autoload.php';
-if (getenv('COPIED_RECIPE')) {
-    require __DIR__ . '/../../released/recipes/Nemcon.php';
-    class_alias(\App\Providers\Nemcon::class, Nemcon::class);
-}
 
 final class Stock extends Illuminate\Database\Eloquent\Model
 {
@@ -265,7 +261,7 @@ $app->register(Illuminate\Hashing\HashServiceProvider::class);
 foreach (glob("$folder/config/*.php") as $file) {
     config([basename($file, '.php') => array_replace_recursive(config(basename($file, '.php'), []), require $file)]);
 }
-$app->register(getenv('COPIED_RECIPE') ? Nemcon::class : ServiceProvider::class);
+$app->register(ServiceProvider::class);
 Queue::addConnector('worker', fn () => new Worker());
 // The listener of the manual. Its table is one that every file with a participant has.
 Event::listen(fn (TransactionBeginning $event) => $event->connection->getDriverName() === 'sqlite'

@@ -1,7 +1,6 @@
 /**
  * Starts the applications with the packages for Rails and Laravel, on Debian's frameworks. The variables RUBY, PHP_FPM and
- * LARAVEL_AUTOLOAD choose other versions, and COPIED_RECIPE puts the last copied recipe in the package's place. An
- * application keeps `service.log` in its working folder.
+ * LARAVEL_AUTOLOAD choose other versions. An application keeps `service.log` in its working folder.
  *
  * `GET /health` names the versions, and `POST /PORT` is the contract's puppet. In Rails, `POST /upload` logs its `file`
  * after the commit. Any other request has the JSON body `{"steps": […]}`, and answers with `answers`, one for each step,

@@ -1,10 +1,8 @@
-/** The module for Go as a package: what it offers, how it reads SQL, and its README. */
+/** The module for Go as a package: how it reads SQL, and its README. */
 
-import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import type { Transaction } from "../../../../client/index.ts";
@@ -21,15 +19,7 @@ const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const module = join(root, "go");
 const read = (path: string) => readFileSync(join(root, path), "utf8");
 
-test("the module offers what its list says, and needs no other module", async () => {
-  const { stdout } = await promisify(execFile)("go", ["doc", "-all", "."], { cwd: module });
-  const offered = stdout.match(/^(func|type|var|const) .*|^\t[A-Z]\w* \S+$/gm)!.map((line) =>
-    line
-      .replace("\t", "Failure.")
-      .replace(/ = .*| \{$/, "")
-      .replace(/(?<=^type Option) .*/, ""),
-  );
-  expect(offered).toEqual(read("test/released/packages/go.txt").trimEnd().split("\n"));
+test("the module needs no other module", () => {
   expect(read("go/go.mod")).not.toContain("require");
 });
 

@@ -1,14 +1,14 @@
-/** The starter for Spring Boot without a server: its reading of SQL, its public names and its version. */
+/** The starter for Spring Boot without a server: its reading of SQL and its version. */
 
 import { execFile } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parse } from "yaml";
-import { javaOrms, javaStarter, type CommandLine } from "../../../support/orms.ts";
+import { javaOrms, type CommandLine } from "../../../support/orms.ts";
 
 const read = (file: string): string => readFileSync(new URL(`../../../../${file}`, import.meta.url), "utf8");
 const folder = mkdtempSync(join(tmpdir(), "nemcon-java-"));
@@ -26,7 +26,7 @@ async function probe(...given: string[]): Promise<string[]> {
 
 /** @returns for each text its reads, locks, writes, overwrites and what is refused, with a bar between them */
 async function factsOf(texts: readonly string[]): Promise<Record<string, string | undefined>> {
-  const lines = await probe("sql", ...texts);
+  const lines = await probe(...texts);
   return Object.fromEntries(texts.map((sql, at) => [sql, lines[at]]));
 }
 
@@ -58,15 +58,6 @@ test("commands are refused by name, and never words in data or comments", async 
     "UPDATE stock SET free = 1, prev = prev + 1": "||stock||",
   };
   expect(await factsOf(Object.keys(expected))).toEqual(expected);
-});
-
-test("the package offers just the names that are listed as released", async () => {
-  const classes = readdirSync(join(await javaStarter(), "invalid", "nemcon")).map((file) => file.replace(".class", ""));
-  const { properties } = JSON.parse(read("java/src/main/resources/META-INF/spring-configuration-metadata.json")) as {
-    properties: { name: string }[];
-  };
-  const offered = [...(await probe("surface", ...classes)), ...properties.map(({ name }) => name)];
-  expect(offered.toSorted()).toEqual(read("test/released/packages/java.txt").trimEnd().split("\n"));
 });
 
 test("the header and the pages name the version of the artifact", () => {

@@ -1,4 +1,4 @@
-/** The package as its README describes it: installs, calls and settings, and the refusal beside a copied recipe. */
+/** The package as its README describes it: installs, calls and settings. */
 
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -18,11 +18,6 @@ const php = (...args: string[]): string => execFileSync("php", args, { cwd: root
 describe.skipIf(isFrameworkMissing("laravel"))("the package for Laravel", () => {
   const site = sharedPartsSite();
 
-  test("offers the released names, and no others", () => {
-    const lines = (text: string) => text.trim().split("\n").toSorted();
-    expect(lines(php("php/tests/surface.php"))).toEqual(lines(read("test/released/packages/php.txt")));
-  });
-
   test("has the project's licence, one version, and two manifests that agree", () => {
     expect(read("php/LICENSE")).toBe(read("LICENSE"));
     const version = php("-r", String.raw`require 'php/src/Nemcon.php'; echo Nemcon\Laravel\Nemcon::VERSION;`);
@@ -32,7 +27,7 @@ describe.skipIf(isFrameworkMissing("laravel"))("the package for Laravel", () => 
     });
   });
 
-  test("installs from a clone and from a git URL, is discovered, and refuses to start beside a copied recipe", async () => {
+  test("installs from a clone and from a git URL, and is discovered", async () => {
     const [take, terminal] = [pageOf("php/README.md#install"), new Terminal()];
     const commit = await terminal.run(`${CREATE_LARAVEL_PROJECT}
       mkdir nemcon && cp -r ${root}{php,composer.json} nemcon && cd nemcon && git init --quiet --initial-branch main && git add . &&
@@ -45,10 +40,6 @@ describe.skipIf(isFrameworkMissing("laravel"))("the package for Laravel", () => 
       await terminal.run(`create_project ${name} && cd ${name}\n${lines}${publish}cd ..`);
       expect(await terminal.run(`cat ${name}/config/nemcon.php`)).toBe(read("php/config/nemcon.php"));
     }
-    const copy = `mkdir byPath/app/Providers && cp ${root}test/released/recipes/Nemcon.php byPath/app/Providers`;
-    expect(await terminal.run(`${copy} && ! php byPath/artisan list`)).toMatch(
-      /can't run beside the copied recipe\. Delete \S+\/app\/Providers\/Nemcon\.php/,
-    );
   });
 
   test("runs the README's route, and writes to a database that the setting names", async () => {

@@ -1,4 +1,4 @@
-/** The gem as its README describes it: installs, calls and settings, and the refusal beside a copied recipe. */
+/** The gem as its README describes it: installs, calls and settings. */
 
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -19,8 +19,8 @@ const ruby = (...args: string[]) =>
 describe.skipIf(isFrameworkMissing("rails"))("the gem", () => {
   const site = sharedPartsSite();
 
-  test.for(["sql", "surface"])("passes ruby/test/%s_test.rb", async (name) => {
-    const { stdout } = await ruby(`ruby/test/${name}_test.rb`).catch((error: unknown) => error as { stdout: string });
+  test("passes ruby/test/sql_test.rb", async () => {
+    const { stdout } = await ruby("ruby/test/sql_test.rb").catch((error: unknown) => error as { stdout: string });
     expect(stdout).toMatch(/ [1-9]\d* assertions, 0 failures, 0 errors/);
   });
 
@@ -59,21 +59,5 @@ describe.skipIf(isFrameworkMissing("rails"))("the gem", () => {
     expect(await reserve()).toMatchObject({ outcome: "aborted", status: 302 });
     await expect.poll(() => application.log().match(/reserved|released/g)).toEqual(["reserved", "released"]);
     expect(await sendJoined(site(), application, ["OTHER CREATE TABLE t (n)"])).toMatchObject({ outcome: "committed" });
-  });
-
-  const refusal = /can't run beside the copied recipe\. Delete \S+recipes\/nemcon\.rb/;
-  const [recipe, gem] = [`${root}test/released/recipes/nemcon.rb`, `${root}ruby/lib/nemcon/rails.rb`];
-
-  test.for([
-    ["before", recipe, gem],
-    ["after", gem, recipe],
-  ] as const)("refuses to start if the copied recipe is loaded %s it", async ([, first, second]) => {
-    const application = "Class.new(Rails::Application) { config.eager_load = false }.initialize!";
-    await expect(ruby("-rlogger", "-rrails", "-r", first, "-r", second, "-e", application)).rejects.toThrow(refusal);
-  });
-
-  test("refuses to start if an initializer loads the copied recipe", async () => {
-    const files = { "config/initializers/nemcon.rb": `require "${recipe}"` };
-    await expect(startApplication("rails", site().file, site().url, { files })).rejects.toThrow(refusal);
   });
 });

@@ -287,7 +287,7 @@ public class Steps {
           return new ModelAndView("forward:/receipt");
         }
         case "REFUSE" -> {
-          NemconFilter.setRollbackOnly();
+          Nemcon.setRollbackOnly();
           return redirect(request, words[1]);
         }
         case "RAISE" -> throw new IllegalStateException("The handler has failed.");

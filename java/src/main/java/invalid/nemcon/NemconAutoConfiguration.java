@@ -2,8 +2,6 @@ package invalid.nemcon;
 
 import jakarta.servlet.Filter;
 import org.springframework.beans.factory.ListableBeanFactory;
-import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
-import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
@@ -15,7 +13,6 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
-import org.springframework.util.ClassUtils;
 import org.springframework.web.reactive.function.client.WebClient;
 
 /**
@@ -26,11 +23,6 @@ import org.springframework.web.reactive.function.client.WebClient;
 @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
 public final class NemconAutoConfiguration {
   NemconAutoConfiguration() {}
-
-  @Bean
-  static BeanFactoryPostProcessor nemconRecipeCheck() {
-    return NemconAutoConfiguration::refuseCopiedRecipe;
-  }
 
   @Bean
   static ApplicationBeans nemconApplicationBeans(
@@ -62,20 +54,6 @@ public final class NemconAutoConfiguration {
     var registration = new FilterRegistrationBean<>(filter);
     registration.setOrder(order);
     return registration;
-  }
-
-  private static void refuseCopiedRecipe(ConfigurableListableBeanFactory beans) {
-    for (var name : beans.getBeanDefinitionNames()) {
-      var type = beans.getBeanDefinition(name).getBeanClassName();
-      if (type != null && ClassUtils.getShortName(type).equals("NemconFilter")) {
-        throw new IllegalStateException(
-            "The class "
-                + type
-                + " is a copy of nemcon's recipe, and would join each request a second time. Delete"
-                + " NemconFilter.java and NemconCalls.java, and import both classes from"
-                + " invalid.nemcon.");
-      }
-    }
   }
 
   @Configuration(proxyBeanMethods = false)

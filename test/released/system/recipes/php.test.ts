@@ -1,7 +1,0 @@
-import { describe } from "vitest";
-import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
-import { testCopiedRecipe } from "./copied.ts";
-
-describe.skipIf(isFrameworkMissing("laravel"))("laravel", () => {
-  testCopiedRecipe("laravel");
-});
