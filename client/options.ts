@@ -85,7 +85,7 @@ export interface TransactOptions extends BeginOptions {
   readonly retryConflicts?: boolean;
 }
 
-type DefaultHome = Pick<BeginRequest, "defaultKeyAt" | "formerKeyAt">;
+type DefaultHome = Pick<BeginRequest, "defaultKeyAt">;
 
 export function defaultHomeIn(
   options: BeginOptions & { readonly [DEFAULT_HOME]?: DefaultHome },

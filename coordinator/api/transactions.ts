@@ -153,18 +153,9 @@ export class LocalTransactions implements TransactionService {
   }
 
   async begin(caller: Caller, request: BeginRequest): Promise<Begun> {
-    const {
-      protocol,
-      openTimeoutMs: openMs,
-      key,
-      keyAt = "",
-      defaultKeyAt = "",
-      formerKeyAt = [],
-      tickets: invited,
-      ...rest
-    } = request;
+    const { protocol, openTimeoutMs: openMs, key, keyAt = "", defaultKeyAt = "", tickets: invited, ...rest } = request;
     const sender = this.senderOf(caller);
-    const home = keyAt === "" && defaultKeyAt !== "" ? { keyAt: defaultKeyAt, formerKeyAt } : { keyAt };
+    const home = keyAt === "" && defaultKeyAt !== "" ? { keyAt: defaultKeyAt, isDefaultHome: true } : { keyAt };
     checkKeyHome(key, home.keyAt);
     const ownKey = key === "" ? null : keyOf({ caller: sender.identity }, key);
     const call = { ...rest, openMs, key: ownKey, ...home, traceContext: caller.traceContext };

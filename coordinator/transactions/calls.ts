@@ -40,8 +40,8 @@ export interface BeginCall {
   readonly key?: TransactionKey | null;
   /** The participant that holds the key; "": each one that it changes does. */
   readonly keyAt?: NodeId;
-  /** Present if `keyAt` is a default home: the participants that are likely to have the key without one (homeless-keys.ts). */
-  readonly formerKeyAt?: readonly NodeId[];
+  /** Whether a service has chosen `keyAt`, and not its program. A held key or a home that is down is then an abort. */
+  readonly isDefaultHome?: boolean;
   /** The participants at which all calls share one database session (sharing.ts). */
   readonly shared?: readonly string[];
   /** Its client begins it ahead (client/spares.ts). */

@@ -82,7 +82,6 @@ export class RemoteTransactions implements TransactionService {
       ...request,
       tickets: [...(request.tickets ?? [])],
       shared: [...(request.shared ?? [])],
-      formerKeyAt: [...(request.formerKeyAt ?? [])],
     };
     const { began, used, ...begun } = await this.connection.call(coordinator.Begin, message, caller);
     // Such a coordinator skips the fields that it does not know, an idempotency key among them.

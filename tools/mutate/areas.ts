@@ -353,7 +353,6 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["coordinator/transactions", "runtime/timers/commit-groups.ts"],
     tests: ["test/coordinator", "test/lab/testing/default-key-home.test.ts"],
     nearest: {
-      "coordinator/transactions/keys/homeless-keys": ["test/lab/testing/default-key-home.test.ts"],
       "coordinator/transactions/deadlocks": ["test/coordinator/transactions/deadlocks.test.ts"],
       "runtime/timers/commit-groups": ["test/coordinator/transactions/group-commit.test.ts"],
       "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],

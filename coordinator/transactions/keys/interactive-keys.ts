@@ -17,11 +17,9 @@ import { aborts, NemconError, reasonForAbort } from "../../../runtime/errors/ind
 import { limits, packWork, withHeading, type TransactionKey } from "../../../runtime/values/index.ts";
 import type { AppliedAnswers } from "../applied-answers.ts";
 import type { Sender } from "../calls.ts";
-import { HomelessKeys, type KeyObstacle } from "./homeless-keys.ts";
 import type { InteractiveTransactions } from "../interactive.ts";
 import { KeySearch } from "./key-search.ts";
 import { notKnown, type KeyedSubmits, type MissingAnswer, type UsedKey } from "./keyed.ts";
-import type { TransactionRunner } from "../runner.ts";
 import type { ExecutedWork, Session, Sessions } from "../sessions.ts";
 
 /** An outcome that is told in place of a begin or an abort, because of the key. */
@@ -42,8 +40,7 @@ export interface KeyPlace {
 }
 
 export interface InteractiveKeysOptions {
-  readonly sessions: Pick<Sessions, "get" | "all">;
-  readonly runner: Pick<TransactionRunner, "abandon">;
+  readonly sessions: Pick<Sessions, "get">;
   readonly services: Pick<Engine["services"], "names" | "serviceOf">;
   readonly interactive: Pick<InteractiveTransactions, "execute" | "abort">;
   readonly keyed: Pick<KeyedSubmits, "ask" | "recall">;
@@ -52,23 +49,8 @@ export interface InteractiveKeysOptions {
   readonly linkedParticipants: () => readonly NodeId[];
 }
 
-interface DefaultHome {
-  readonly home: NodeId;
-  /** The participants that are likely to have the key without a home. */
-  readonly likely: readonly NodeId[];
-}
-
 type Waiting = Pick<Sender, "leftMs">;
 
-/** Resolves to the outcome that ends the transaction, or to null. It is null itself if nobody has to be asked. */
-type KeyCheck = Promise<KeyOutcome | null> | null;
-
-/** Other calls of the transaction get this abort. Its reason is one that clients retry. */
-const USED_ELSEWHERE: Cause = {
-  reason: "KEY_IN_PROGRESS",
-  detail: "An earlier transaction has used the idempotency key. Retry with the same key to get its outcome.",
-  participant: null,
-};
 const NO_WORK = packWork([]);
 const KEY_AGAIN_MS = 100;
 /** How long a participant is waited for at most, when it is asked for a key. */
@@ -95,14 +77,12 @@ export function waitingForKey(session: Session, caller: Waiting): Waiting {
 export class InteractiveKeys {
   private readonly options: InteractiveKeysOptions;
   private readonly search: KeySearch;
-  private readonly homeless: HomelessKeys;
   /** Each function fails one question for a key at once. */
   private readonly asking = new Set<() => void>();
 
   constructor(options: InteractiveKeysOptions) {
     this.options = options;
     this.search = new KeySearch(options.keyed, options.scheduler);
-    this.homeless = new HomelessKeys(options);
   }
 
   /** To be called before the server stops: callers no longer wait for participants. */
@@ -148,20 +128,17 @@ export class InteractiveKeys {
    */
   async takeAtDefault(
     session: Session,
-    { home, likely }: DefaultHome,
+    home: NodeId,
     caller: Waiting,
     first?: Promise<ExecutedWork>,
   ): Promise<KeyOutcome | null> {
     const { id: transaction, key } = session;
     assert(key !== null, "only a key has a home");
     const taken = await (first ?? this.lock(transaction, home, caller));
-    if (taken.kind === "aborted") {
-      const { reason, detail } = taken;
-      const earlier = await this.insteadOfAbort({ transaction, key, participants: [home] }, reason, caller);
-      return earlier ?? abortedBy(transaction, { reason, detail, participant: home });
-    }
-    this.homeless.add(session, key, home);
-    return this.endAtObstacle(session, this.homeless.atBegin(session, key, likely), caller);
+    if (taken.kind !== "aborted") return null;
+    const { reason, detail } = taken;
+    const earlier = await this.insteadOfAbort({ transaction, key, participants: [home] }, reason, caller);
+    return earlier ?? abortedBy(transaction, { reason, detail, participant: home });
   }
 
   private lock(id: TransactionId, home: NodeId, caller: Waiting): Promise<ExecutedWork> {
@@ -170,29 +147,6 @@ export class InteractiveKeys {
     return interactive.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
       if (sessions.get(id) !== undefined) interactive.abort(id, () => undefined);
       throw thrown;
-    });
-  }
-
-  /** Aborts the transaction if a run without a home has used its key, or may have (homeless-keys.ts). */
-  checkWork(transaction: TransactionId, participants: readonly NodeId[], caller: Waiting): KeyCheck {
-    const session = this.options.sessions.get(transaction);
-    return session ? this.endAtObstacle(session, this.homeless.beforeWork(session, participants), caller) : null;
-  }
-
-  checkCommit(transaction: TransactionId, caller: Waiting): KeyCheck {
-    const session = this.options.sessions.get(transaction);
-    return session ? this.endAtObstacle(session, this.homeless.beforeCommit(session), caller) : null;
-  }
-
-  private endAtObstacle(session: Session, asking: Promise<KeyObstacle | null> | null, caller: Waiting): KeyCheck {
-    const { sessions, runner } = this.options;
-    if (asking === null || session.key === null) return null;
-    return this.unlessStopped(session.key, asking).then((obstacle) => {
-      // Another call has ended the session, and may have committed it.
-      if (obstacle === null || sessions.get(session.id) !== session) return null;
-      runner.abandon(session, obstacle.kind === "used" ? USED_ELSEWHERE : obstacle.cause);
-      if (obstacle.kind === "used") return this.committedWith(obstacle.used, caller);
-      return abortedBy(session.id, obstacle.cause);
     });
   }
 

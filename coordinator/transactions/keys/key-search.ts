@@ -12,12 +12,9 @@ import { together, type KeyedSubmits, type UsedKey } from "./keyed.ts";
 /** How long a transaction waits for answers that it does not rely on. */
 const GRACE_MS = 250;
 /** How long a question waits for its answer. */
-export const QUESTION_MS = 2_000;
+const QUESTION_MS = 2_000;
 
-export async function withinGrace(
-  scheduler: Pick<Scheduler, "after">,
-  questions: readonly Promise<void>[],
-): Promise<void> {
+async function withinGrace(scheduler: Pick<Scheduler, "after">, questions: readonly Promise<void>[]): Promise<void> {
   const late = Promise.withResolvers<void>();
   const timer = scheduler.after(GRACE_MS, late.resolve);
   await Promise.race([Promise.all(questions), late.promise]);

@@ -28,7 +28,7 @@ export function noteKeyedRun(pool: EnlistedPool, { finished, failure }: RunningS
 }
 
 export function keyedOptions(pool: EnlistedPool, options: TransactOptions | undefined): TransactOptions | undefined {
-  const { participant, services = {} } = pool.options;
+  const { participant } = pool.options;
   if (Object.hasOwn(options ?? {}, "key") && /\bundefined$/.test(String(options?.key)))
     warnOnce(
       "NEMCON_KEY_IGNORED",
@@ -37,7 +37,7 @@ export function keyedOptions(pool: EnlistedPool, options: TransactOptions | unde
   if (options?.key === undefined || participant === undefined) return options;
   const bringsTicket =
     expectingStatements.has(pool) && options.tickets === undefined && options.initiator === undefined;
-  const home = { defaultKeyAt: participant, formerKeyAt: Object.values(services) };
+  const home = { defaultKeyAt: participant };
   const all = {
     ...options,
     ...(bringsTicket && { tickets: [participant] }),

@@ -2,8 +2,6 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import type { Transaction, TransactOptions } from "../../../client/index.ts";
-import { HomelessKeys } from "../../../coordinator/transactions/keys/homeless-keys.ts";
-import type { Session } from "../../../coordinator/transactions/sessions.ts";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
 import { keyedOptions } from "../../../orm/enlist/transactions/transact-options.ts";
 import type { EnlistedPool } from "../../../orm/enlist/core/scope-ports.ts";
@@ -11,8 +9,8 @@ import type { EnlistedPool } from "../../../orm/enlist/core/scope-ports.ts";
 const ENTRIES = "CREATE TABLE entry(who TEXT)";
 const HOMELESS = { key: "k", timeoutMs: 20_000 };
 
-function ofService(participant: string, named: string[] = [], more: TransactOptions = {}): TransactOptions {
-  const options = { participant, services: Object.fromEntries(named.entries()) };
+function ofService(participant: string, more: TransactOptions = {}): TransactOptions {
+  const options = { participant };
   return keyedOptions({ options } as EnlistedPool, { ...HOMELESS, ...more })!;
 }
 
@@ -52,8 +50,8 @@ async function started(coordinators = 1) {
 test("services with the same key each commit once, also at each other's participant", async () => {
   const { run, runs } = await started();
   for (const suffix of ["", " again"]) {
-    expect(await run(`billing${suffix}`, "stock", ofService("billing", ["stock"]))).toBe("billing");
-    expect(await run(`stock${suffix}`, "billing", ofService("stock", ["billing"]))).toBe("stock");
+    expect(await run(`billing${suffix}`, "stock", ofService("billing"))).toBe("billing");
+    expect(await run(`stock${suffix}`, "billing", ofService("stock"))).toBe("stock");
   }
   expect(runs).toEqual(["billing", "stock"]);
 });
@@ -65,8 +63,8 @@ test.each([1, 2])(
     const { promise: before, resolve } = Promise.withResolvers<void>();
     const once = count === 1 ? { attempts: 1 } : {};
     const both = [
-      begin("a", "stock", ofService("billing", [], once), { before }),
-      begin("b", "billing", ofService("stock", [], once), { before }),
+      begin("a", "stock", ofService("billing", once), { before }),
+      begin("b", "billing", ofService("stock", once), { before }),
     ];
     await cluster.run(1_000);
     resolve();
@@ -75,15 +73,12 @@ test.each([1, 2])(
 );
 
 test.each([
-  ["the home", "billing", ofService("billing"), "old"],
-  ["the home, by a begin with a ticket", "billing", ofService("billing", [], { tickets: ["billing"] }), "old"],
-  ["a named service", "stock", ofService("billing", ["billing", "mail", "stock"]), "old"],
-  ["the participant of a ticket", "stock", ofService("billing", [], { tickets: ["stock"] }), "old"],
-  ["a participant that only the work names", "stock", ofService("billing"), "old,new"],
-])("a homeless key is found at %s", async (_, at, options, begun) => {
+  ["the home", "billing", ofService("billing")],
+  ["the home, by a begin with a ticket", "billing", ofService("billing", { tickets: ["billing"] })],
+])("a homeless key is found at %s", async (_, at, options) => {
   const { run, runs, entries } = await started();
   await run("old", at, HOMELESS);
-  expect([await run("new", at, options), String(runs), await entries(at)]).toEqual(["old", begun, "old"]);
+  expect([await run("new", at, options), String(runs), await entries(at)]).toEqual(["old", "old", "old"]);
 });
 
 test.each([["billing"], ["stock"], ["billing", "stock"]])(
@@ -97,57 +92,27 @@ test.each([["billing"], ["stock"], ["billing", "stock"]])(
       for (const at of tickets) await tx.on(at).invite(call);
       return runs;
     };
-    const deliver = () => cluster.until(cluster.client.transact(work, ofService("billing", [], { tickets })));
+    const deliver = () => cluster.until(cluster.client.transact(work, ofService("billing", { tickets })));
     expect([await deliver(), await deliver(), runs]).toMatchObject([{ value: 1 }, { value: 1 }, 1]);
     for (const at of tickets) expect(await entries(at)).toBe("callee");
   },
 );
 
-test("a repeat ends before its first statement where the homeless key is", async () => {
-  const { cluster, run } = await started();
-  await run("old", "stock", HOMELESS);
-  const results: unknown[] = [];
-  const read = async (tx: Transaction) => results.push(await tx.on("stock").sql("SELECT 1"));
-  const outcome = await cluster.until(cluster.client.transact(read, ofService("billing")));
-  expect([outcome, results]).toMatchObject([{ value: "old" }, []]);
-});
-
-test("a homeless key is found where only the holder of a ticket works", async () => {
-  const { cluster, run, write, entries } = await started();
-  await run("old", "mail", HOMELESS);
-  const call = (ticket: string) => cluster.client.join(ticket, (joined) => write(joined, "mail", "new"));
-  const outcome = await cluster.until(
-    cluster.client.transact((tx) => tx.on("stock").invite(call), ofService("billing")),
-  );
-  expect([outcome, await entries("mail")]).toMatchObject([{ value: "old" }, "old"]);
-});
-
-test("a homeless key is found while the participant's own service holds another key", async () => {
-  const { cluster, begin, run } = await started();
-  await run("old", "stock", HOMELESS);
-  const { promise: before, resolve } = Promise.withResolvers<void>();
-  const repeat = begin("new", "stock", ofService("billing"), { before });
-  await cluster.run(1_000);
-  await cluster.until(cluster.client.begin(ofService("stock", [], { key: "other" })));
-  resolve();
-  expect(await cluster.until(repeat)).toBe("old");
-});
-
-test("a homeless key does not count at an unused participant, or beside an explicit keyAt", async () => {
+test("a homeless key counts only at the home", async () => {
   const { run } = await started();
   await run("old", "stock", HOMELESS);
   expect(await run("billing", "billing", ofService("billing"))).toBe("billing");
-  expect(await run("mail", "stock", ofService("billing", ["stock"], { keyAt: "mail" }))).toBe("mail");
+  expect(await run("mail", "stock", ofService("billing", { keyAt: "mail" }))).toBe("mail");
 });
 
-test("a participant that is down stops only the runs that use it, and those can't know their outcome", async () => {
+test("a participant that is down stops only the runs that use it", async () => {
   const { cluster, run } = await started();
   await run("old", "stock", HOMELESS);
-  await run("home", "stock", ofService("stock", [], { key: "1" }));
+  await run("home", "stock", ofService("stock", { key: "1" }));
   cluster.kill("stock", "now", { downMs: 100_000 });
   await cluster.run(10_000);
-  expect(await run("new", "stock", ofService("billing", ["stock"], { attempts: 1 }))).toBe("KEY_IN_PROGRESS");
-  expect(await run("named", "billing", ofService("billing", ["stock"], { key: "2" }))).toBe("named");
+  expect(await run("new", "stock", ofService("billing", { attempts: 1 }))).toBe("PARTICIPANT_UNREACHABLE");
+  expect(await run("named", "billing", ofService("billing", { key: "2" }))).toBe("named");
   expect(await run("homeless", "mail", { key: "3" })).toBe("homeless");
 });
 
@@ -169,46 +134,9 @@ test("a home that is down gives an outcome, and no error", async () => {
   expect(await run("new", "stock", ofService("billing"))).toBe("KEY_IN_PROGRESS");
 });
 
-test("a dated key is refused where its homeless row may have been deleted", async () => {
-  const session = { key: { caller: "", key: "k" }, branches: new Map() } as Session;
-  const keys = new HomelessKeys({
-    sessions: { all: () => [session, { ...session, key: null }].values() },
-    services: { names: (nodes) => [...nodes] },
-    keyed: { ask: async () => ({ used: null, unused: ["mail"], missing: null }) },
-    scheduler: { after: () => expect.unreachable() },
-  });
-  keys.add(session, session.key!, "billing");
-  // Another caller's key says nothing about this one.
-  keys.add({ ...session }, { caller: "other", key: "k" }, "stock");
-  expect(await keys.beforeWork(session, ["mail", "stock"])).toMatchObject({
-    cause: { reason: "KEY_EXPIRED", participant: "stock" },
-  });
-  expect(keys.beforeWork(session, ["mail", "billing"])).toBeNull();
-});
-
 test("a participant that does not exist is an error", async () => {
   const { run } = await started();
   await expect(run("new", "nobody", ofService("billing"))).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
-});
-
-test.each([
-  ["homeless", "before"],
-  ["homeless", "after"],
-  ["service's", "before"],
-  ["service's", "after"],
-])("of both kinds of run one commits, while the %s run pauses %s its write", async (slow, when) => {
-  const { cluster, begin, entries } = await started();
-  const [first, second] = slow === "homeless" ? [HOMELESS, ofService("billing")] : [ofService("billing"), HOMELESS];
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const paused = begin("first", "stock", first, { [when]: promise });
-  await cluster.run(500);
-  const other = begin("second", "stock", second);
-  // The pause outlasts a wait for a lock, and ends before the idle timeout would abort the first run.
-  await cluster.run(2_800);
-  resolve();
-  const values = await cluster.until(Promise.all([paused, other]));
-  const committed = await entries("stock");
-  expect(values).toEqual([committed, committed]);
 });
 
 test("options that are inherited reach the client", () => {
@@ -225,10 +153,10 @@ test.each<TransactOptions>([{}, { tickets: ["billing"] }])(
   async (options) => {
     const { cluster, begin, run, runs } = await started();
     const { promise: after, resolve } = Promise.withResolvers<void>();
-    const first = begin("first", "stock", ofService("billing", [], options), { after });
+    const first = begin("first", "stock", ofService("billing", options), { after });
     await cluster.run(200);
     for (const timeoutMs of [300, 1_000, 2_500])
-      expect(await run("repeat", "stock", ofService("billing", [], { ...options, timeoutMs }))).toBe("KEY_IN_PROGRESS");
+      expect(await run("repeat", "stock", ofService("billing", { ...options, timeoutMs }))).toBe("KEY_IN_PROGRESS");
     resolve();
     expect([await cluster.until(first), runs]).toEqual(["first", ["first"]]);
   },

@@ -15,7 +15,6 @@ export interface BeginRequest {
   'tickets'?: (string)[];
   'spare'?: (boolean);
   'defaultKeyAt'?: (string);
-  'formerKeyAt'?: (string)[];
   'shared'?: (string)[];
 }
 
@@ -31,6 +30,5 @@ export interface BeginRequest__Output {
   'tickets': (string)[];
   'spare': (boolean);
   'defaultKeyAt': (string);
-  'formerKeyAt': (string)[];
   'shared': (string)[];
 }

@@ -63,20 +63,6 @@ test.for([
   expect(stage.keyQuestions).toEqual([]);
 });
 
-test.for([
-  ["ann", []],
-  ["bob", ["b@1"]],
-] as const)("a key that %s takes at its default home answers only for that caller's key", async ([caller, asked]) => {
-  const stage = new Stage();
-  await begin(stage, { ...AT_A, formerKeyAt: [] });
-  const [session] = stage.sessions.all();
-  await stage.settled(
-    stage.calls.begin(sender(caller), "2pc", { key: { ...KEY, caller }, keyAt: "b", formerKeyAt: [] }),
-  );
-  expect(await stage.work(session!, UPDATE, { participant: "b" })).toMatchObject({ kind: "done" });
-  expect(stage.keyQuestions).toMatchObject(asked.map((to) => ({ to, heading: KEY })));
-});
-
 test("a home without a key is not asked", async () => {
   const stage = new Stage();
   expect(await begin(stage, { keyAt: "b" })).toMatchObject({ kind: "opened" });
@@ -274,12 +260,7 @@ test("last work that opens a branch carries the key", async () => {
 });
 
 describe("a key with a default home", () => {
-  const AT_DEFAULT = { ...AT_B, formerKeyAt: [] };
-
-  async function opened(stage: Stage) {
-    expect(await begin(stage, AT_DEFAULT)).toMatchObject({ kind: "opened" });
-    return [...stage.sessions.all()][0]!;
-  }
+  const AT_DEFAULT = { ...AT_B, isDefaultHome: true };
 
   test.for<[BeginCall, string[], string[]]>([
     [AT_DEFAULT, ["b"], ["b@1"]],
@@ -300,34 +281,5 @@ describe("a key with a default home", () => {
       kind: "key",
       answer: { reason: "KEY_USED", participant: "b" },
     });
-  });
-
-  test("yields to a run without a home at its begin, at its work, and at its commit", async () => {
-    const stage = afterCommit();
-    expect(await begin(stage, { ...AT_B, formerKeyAt: ["a"] })).toEqual(EARLIER);
-    expect(await stage.work(await opened(stage), UPDATE)).toEqual(EARLIER);
-    const session = await opened(stage);
-    await stage.work(session, UPDATE, { ticket: await stage.joined(session, "bob", "b") }, sender("bob"));
-    expect(await stage.commit(session)).toEqual(EARLIER);
-    expect(await stage.status(session)).toMatchObject({ state: "aborted", reason: "KEY_IN_PROGRESS" });
-  });
-
-  test("aborts its transaction if another participant can't say whether it has the key", async () => {
-    const stage = new Stage();
-    const session = await opened(stage);
-    stage.a.recalls(stored([null, null, null, null]));
-    expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "key", answer: { reason: "KEY_EXPIRED" } });
-    expect(await stage.status(session)).toMatchObject({ reason: "KEY_EXPIRED" });
-  });
-
-  test("does not abort a transaction that has committed while a participant was asked", async () => {
-    const stage = new Stage();
-    const session = await opened(stage);
-    stage.a.neverRecalls();
-    const working = stage.startWork(session, UPDATE).catch((thrown: unknown) => thrown);
-    await stage.commit(session);
-    stage.a.recalls(storedBy(EARLIER_ID));
-    await stage.catchUp();
-    expect(await stage.settled(working)).toMatchObject({ reason: "NOT_ACTIVE" });
   });
 });

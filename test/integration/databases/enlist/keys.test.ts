@@ -234,31 +234,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     }
   });
 
-  test.each(["own", "branch"] as const)(
-    "on the route %s, a homeless key that is found late undoes the run",
-    async (route) => {
-      const { service, client, put, items } = open({ route });
-      const key = randomUUID();
-      await client.transact(
-        (tx) =>
-          tx
-            .on("stock")
-            .sql("INSERT INTO item VALUES ('old')")
-            .then(() => "old"),
-        { key },
-      );
-      const other = open({ route }, stock);
-      const direct = await service.transact((tx) => put("a").then(() => tx.on("stock").sql("SELECT 1")), { key });
-      const throughPool = await service.transact(() => put("a").then(() => other.put("new")), { key });
-      expect([direct, throughPool, await items(), await other.items()]).toMatchObject([
-        { value: "old" },
-        { value: "old" },
-        "",
-        "old",
-      ]);
-    },
-  );
-
   test("a keyed run commits without the ticket that was brought for it", async () => {
     const { service, put } = open();
     for (const work of [() => put("a"), () => 1])
