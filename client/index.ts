@@ -58,7 +58,6 @@ export type { Expectation, Parameter, Parameters, SqlStatement, Value } from "..
 export type { BudgetOptions } from "./connection/budget.ts";
 export type { Client } from "./client.ts";
 export type { BeginOptions, ConnectOptions, SubmitOptions, TransactOptions } from "./options.ts";
-export type { SubmitOptions as SubmitRequest } from "./options.ts";
 export type {
   ConsumeOptions,
   ConsumerNotice,

@@ -26,7 +26,7 @@ import { Reconfiguration } from "./cluster/reconfiguration.ts";
 import { awaitLockOver, listBranchesOver, lockHolderOver, messagesOver, queryOver, type Relay } from "./api/forward.ts";
 import { eventLoopIsBusy, RefusalPace } from "./admission/pace.ts";
 import { Roster } from "./cluster/roster.ts";
-import type { Coordinator } from "./coordinator.ts";
+import { Coordinator } from "./coordinator.ts";
 import type { CoordinatorNetwork } from "./network.ts";
 import { limits as fixedLimits } from "../runtime/values/index.ts";
 import type { HttpServices } from "../service/http/index.ts";
@@ -36,12 +36,10 @@ import { coordinatorsIn, Members } from "./replicas/members.ts";
 import { OtherCoordinators } from "./replicas/others.ts";
 import { ofOwnNode } from "./replicas/own-services.ts";
 import { acceptorsObstacle, coordinatorReach } from "./replicas/reach.ts";
-import { EmbeddedCoordinator } from "./embedded.ts";
-import type { OfferedCoordinator } from "./offered.ts";
 
 export interface RunningCoordinator extends RunningNode {
   /** For a process that embeds a coordinator. With `journal` it throws JOURNAL_UNAVAILABLE while it holds no name. */
-  readonly coordinator: OfferedCoordinator;
+  readonly coordinator: Coordinator;
 }
 
 /** How often refused requests are logged. */
@@ -57,7 +55,7 @@ const ROSTER_LOOKS = 5;
 const RECENT = 10_000;
 
 type CoordinatorParts = NodeParts & {
-  readonly core: EmbeddedCoordinator;
+  readonly core: Coordinator;
   readonly clientServices: Required<Omit<HttpServices, "partHosts" | "takePendingWork">>;
 };
 
@@ -145,7 +143,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
   const { times, limits, outcomes } = config;
   const linked = new LinkedNodes(systemScheduler);
   const coordinator = host.closing(
-    new EmbeddedCoordinator({
+    new Coordinator({
       ...host.ports,
       allowUnsafe: config.protocol.unsafe === "allowed",
       acceptors: config.acceptors.map(parseNodeAddress).filter((member) => member !== null),

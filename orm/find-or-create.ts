@@ -3,7 +3,7 @@
  * joined work a savepoint does the same.
  */
 
-import { propertyOf, type OrmMethod } from "./endings.ts";
+import { propertyOf, type OrmMethod } from "./properties.ts";
 import { queryInterfaceOf } from "./packages/sequelize.ts";
 
 type TransactionTest = (transaction: unknown) => boolean;

@@ -1,26 +1,13 @@
 /** Public API, `nemcon/orm`: ORMs in nemcon's transactions (docs/use/orms.md). It imports no ORM and no gRPC. */
 
 export { NemconError } from "../runtime/errors/index.ts";
-export { drizzleDriver, joinDrizzle } from "./explicit/drizzle.ts";
 export { enlist } from "./enlist/adapters/enlist.ts";
 export type { AtomicRequestsOptions, EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
 export { prismaExtension } from "./enlist/adapters/prisma.ts";
 export { hasGraphqlErrors } from "./enlist/requests/rollback-if.ts";
-export type {
-  EnlistedService,
-  FullService,
-  GrpcService,
-  MessagingService,
-  MeteredService,
-} from "./enlist/adapters/earlier-types.ts";
 export type { Service } from "./enlist/adapters/service.ts";
 export { drizzleDatabase } from "./enlist/adapters/sqlite/drizzle.ts";
+export { kyselyDialect } from "./enlist/adapters/sqlite/kysely.ts";
 export { prismaAdapter } from "./enlist/adapters/sqlite/prisma.ts";
 export { enlistSqlite } from "./enlist/adapters/sqlite/service.ts";
-export type { TicketHeader, TicketOptions } from "./join.ts";
-export { joinKnex } from "./explicit/knex.ts";
-export { joinKysely, kyselyDialect } from "./explicit/kysely.ts";
-export { joinPg } from "./explicit/pg.ts";
-export { joinPrisma } from "./explicit/prisma.ts";
-export { joinSequelize } from "./explicit/sequelize.ts";
-export { joinTypeOrm } from "./explicit/typeorm.ts";
+export type { TicketHeader } from "./tickets.ts";

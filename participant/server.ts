@@ -46,13 +46,12 @@ import { DefinedOperations } from "./operations/defined-operations.ts";
 import type { OperationFunction } from "./operations/operation-functions.ts";
 import { journalOf, openResource, parameterNamesFor, type OpenResource } from "./open-resource.ts";
 import { databaseKindOf } from "../runtime/values/index.ts";
-import type { OfferedParticipant } from "./offered.ts";
 import { openOutbox } from "./outbox/index.ts";
 import { Participant } from "./participant.ts";
 
 export interface RunningParticipant extends RunningNode {
   /** The core, for a process that embeds a participant. With `journal`, a standby throws JOURNAL_UNAVAILABLE for it. */
-  readonly participant: OfferedParticipant;
+  readonly participant: Participant;
 }
 
 export interface ServeParticipantOptions extends ServeOptions, Omit<PortOptions, "localServices"> {

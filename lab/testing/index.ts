@@ -41,13 +41,9 @@ export function atEveryCrash(test: (open: typeof simulatedCluster) => Promise<vo
 export type { TestCluster, TestClusterOptions };
 export type {
   Delivery,
-  Delivery as Fate,
   KilledAt,
   KillOptions,
   SentMessage,
   SimulatedCluster,
   SimulatedClusterOptions,
 } from "./cluster.ts";
-// The client of a simulated cluster is the library's own, so these are second names of its types.
-export type { Client as SimulatedClient, SubmitOptions as SimulatedSubmit } from "../../client/index.ts";
-export type { Branch as SimulatedBranch, Transaction as SimulatedTransaction } from "../../client/transaction.ts";

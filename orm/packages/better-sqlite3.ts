@@ -1,6 +1,6 @@
 /** What nemcon uses of a service's own better-sqlite3. All of it is public. */
 
-import { propertyOf } from "../endings.ts";
+import { propertyOf } from "../properties.ts";
 
 export interface SqliteHeader {
   readonly changes: number;

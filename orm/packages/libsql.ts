@@ -1,6 +1,6 @@
 /** Recognizes `@libsql/client` by its public methods, so that the refusal can name what works in its place. */
 
-import { propertyOf } from "../endings.ts";
+import { propertyOf } from "../properties.ts";
 
 export const NO_LIBSQL =
   "@libsql/client can't join a transaction, and a remote libSQL database can't be a participant. For a local file, replace it with better-sqlite3: " +

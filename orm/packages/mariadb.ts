@@ -1,7 +1,7 @@
 /** The package mariadb, on which Prisma's adapter for MySQL is built. */
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import { propertyOf } from "../endings.ts";
+import { propertyOf } from "../properties.ts";
 
 export type MariadbSend = (sql: string | object, values?: unknown) => Promise<unknown>;
 export const SENDERS = ["query", "execute", "batch"] as const;

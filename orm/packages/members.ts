@@ -1,14 +1,13 @@
 /** Checks that a service's copy of a package has the private members that the files of this folder describe. */
 
 import { NemconError } from "../../runtime/errors/index.ts";
-import { propertyOf } from "../endings.ts";
+import { propertyOf } from "../properties.ts";
 import { warnOnce } from "../warnings.ts";
 
 /** test/orm/versions.ts tries each oldest version. The newest ones are those of test/orm/packages/. */
 export const TESTED_VERSIONS = {
   "@prisma/adapter-mariadb": { oldest: "7.10.0", newest: "7.10.1" },
   "@prisma/adapter-pg": { oldest: "7.0.0", newest: "7.10.1" },
-  "drizzle-orm": { oldest: "0.40.0", newest: "0.45.4" },
   knex: { oldest: "3.0.1", newest: "3.3.0" },
   mariadb: { oldest: "3.4.5", newest: "3.5.4" },
   mysql2: { oldest: "3.12.0", newest: "3.27.0" },

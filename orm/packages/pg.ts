@@ -4,7 +4,7 @@ import { EventEmitter } from "node:events";
 
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Parameter } from "../../runtime/values/index.ts";
-import { propertyOf } from "../endings.ts";
+import { propertyOf } from "../properties.ts";
 import { checkMembers } from "./members.ts";
 
 export interface PgPool extends EventEmitter {

@@ -1,6 +1,6 @@
 /** The private members of Sequelize. */
 
-import type { OrmMethod } from "../endings.ts";
+import type { OrmMethod } from "../properties.ts";
 import { checkMembers, memberAt, senderAt } from "./members.ts";
 
 /** With the option `replication`, it chooses between the primary's pool and that of the replicas. */
@@ -72,15 +72,6 @@ export function onTransaction(sequelize: object, listener: (transaction: Sequeli
 
 export function connectionOf(transaction: unknown): unknown {
   return senderAt("sequelize", transaction, "connection", "query");
-}
-
-export function isFinished(transaction: unknown): boolean {
-  return memberAt(transaction, "finished") !== undefined;
-}
-
-/** @returns the transaction in which a nested one is a savepoint */
-export function parentOf(transaction: unknown): unknown {
-  return memberAt(transaction, "parent");
 }
 
 export function sequelizeLimitOf(manager: SequelizeManager): unknown {

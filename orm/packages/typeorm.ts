@@ -1,7 +1,7 @@
 /** The private members of TypeORM. */
 
 import { isSqliteDatabase, type SqliteDatabase } from "./better-sqlite3.ts";
-import { checkMembers, memberAt, senderAt } from "./members.ts";
+import { checkMembers, memberAt } from "./members.ts";
 
 export interface TypeOrmDriver {
   /** The pool for PostgreSQL. All pools are absent until `initialize`. */
@@ -65,10 +65,6 @@ export function typeOrmDriverOf(target: unknown): TypeOrmDriver | null {
     disconnect: "function",
   });
   return driver as TypeOrmDriver;
-}
-
-export function queryRunnerOf(manager: unknown): unknown {
-  return senderAt("typeorm", manager, "queryRunner", "query");
 }
 
 export interface TypeOrmSqliteDriver extends TypeOrmDriver {

@@ -65,7 +65,7 @@ def test_what_is_not_recorded_aborts(sync_api: Alchemy) -> None:
     sync_api.aborts(partial(sync_api.auto, "SELECT pg_catalog.pg_notify('jobs', '')"), "brokers.md")
     admin.execute("ALTER FUNCTION nemcon_notify.notification_survey RENAME TO hidden")
     try:
-        sync_api.aborts(partial(sync_api.auto, "NOTIFY jobs"), "0.16.0")
+        sync_api.aborts(partial(sync_api.auto, "NOTIFY jobs"), "nemcon doctor")
     finally:
         admin.execute("ALTER FUNCTION nemcon_notify.hidden RENAME TO notification_survey")
 

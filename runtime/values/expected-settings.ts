@@ -23,8 +23,6 @@ export function withVerdict(result: OperationResult, verdict: "met" | "unmet"): 
   return { ...result, columns: [...result.columns, VERDICT], rows: result.rows.map((row) => [...row, verdict]) };
 }
 
-/** @returns `unchecked`: a participant of an earlier release has run the statement */
-export function verdictIn({ columns, rows }: Pick<OperationResult, "columns" | "rows">): "met" | "unmet" | "unchecked" {
-  if (columns[1] !== VERDICT) return "unchecked";
-  return rows[0]?.[1] === "met" ? "met" : "unmet";
+export function isExpectationMet({ columns, rows }: Pick<OperationResult, "columns" | "rows">): boolean {
+  return columns[1] === VERDICT && rows[0]?.[1] === "met";
 }

@@ -73,13 +73,6 @@ export const LOCAL_TRANSACTION = {
  */
 export const BEGINS_LOCAL = "/* nemcon begin */";
 
-/** In front of a native statement for SQLite, this says that nobody can run its transaction again after a conflict. */
-export const RUNS_ONCE = "/* nemcon once */";
-
-export function runsOnce(operation: { readonly kind: string; readonly statement?: string } | undefined): boolean {
-  return operation?.statement?.startsWith(RUNS_ONCE) === true;
-}
-
 /** The pragmas of a service's own SQLite connection that change what a statement does. */
 export interface SqlitePragmas {
   readonly recursiveTriggers: boolean;

@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Client, Transaction } from "../../client/index.ts";
-import type { EnlistedService } from "../../orm/index.ts";
+import type { Service } from "../../orm/index.ts";
 import type { ContractCase } from "./cases.ts";
 import { callPuppet, type Answer, type Puppet } from "./puppet.ts";
 
@@ -13,7 +13,7 @@ export interface Stage {
   /** Whether transactions begin with the option `shared`. */
   readonly isShared: boolean;
   /** Begins the transactions with their first ticket, and lets the callee answer early. Default: the client begins them. */
-  readonly caller?: Pick<EnlistedService, "transact"> | undefined;
+  readonly caller?: Pick<Service, "transact"> | undefined;
   /** How many sessions wait for a lock. @param quietMs for how long the latest step has been allowed */
   countWaiters(quietMs: number): Promise<number>;
 }

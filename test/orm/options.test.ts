@@ -49,7 +49,7 @@ test("a client of libSQL gets the same advice wherever it is passed", () => {
     () => enlist(libsql),
     () => enlist({ $client: libsql }),
     () => enlistSqlite(libsql as never),
-    () => enlistSqlite({ client: libsql as never, participant: "shop" }),
+    () => enlistSqlite({ client: libsql as never, participant: "shop", open: () => libsql }),
     () => enlistSqlite({ client, participant: "shop", open: () => libsql }),
   ])
     expect(start).toThrow(/^@libsql\/client can't join.*replace it with better-sqlite3/);

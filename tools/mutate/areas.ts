@@ -109,11 +109,10 @@ const nearestToOrm = {
   "orm/enlist/core/rejections": unit("unhandled"),
   "orm/enlist/core/strict": [...unit("scope"), ...served("libraries")],
   "orm/enlist/": [...unit("scope"), ...served("sqlite", "after-decision")],
-  "orm/endings": unit("endings"),
   "orm/other-parts": served("flows", "sql-guards", "statements"),
   "orm/packages/": [...unit("pg-driver"), ...served("packages", "libraries", "branch")],
   "orm/warnings": unit("warnings"),
-  "orm/": [...unit("join"), ...served("libraries", "sqlite")],
+  "orm/": [...unit("tickets"), ...served("libraries", "sqlite")],
 };
 
 const resources = "participant/resources";

@@ -94,6 +94,8 @@ const RECALL_TIME = { part: 1 / 4, mostMs: 500 } as const;
 const RESULTS_MS = 5_000;
 
 /** Says by a stored key's payload whether the key counts as used. */
+type PayloadFilter = (payload: Uint8Array) => boolean;
+
 export class KeyedSubmits {
   private readonly options: KeyedOptions;
   /** By key: the request under way. */
@@ -142,7 +144,9 @@ export class KeyedSubmits {
 
   /** As `recall`, with what is missing in place of an error. */
   ask(key: TransactionKey, participants: readonly NodeId[], withinMs: number): Promise<Recalled> {
-    return new Promise((resolve) => recallAt(this.options.runner, key, participants, withinMs, resolve));
+    return new Promise((resolve) =>
+      recallAt(this.options.runner, { key, counts: () => true }, participants, withinMs, resolve),
+    );
   }
 }
 
@@ -347,6 +351,7 @@ class KeyedRequest implements KeyedSubmission {
   private recall(done: (recalled: Recalled) => void): void {
     const { payload, call, participants, options } = this;
     this.onRecall();
+    const counts: PayloadFilter = (stored) => Buffer.compare(stored, payload) === 0;
     recallAt(options.runner, { key: call.key, counts }, participants, this.leftMs, done);
   }
 
@@ -378,7 +383,7 @@ class KeyedRequest implements KeyedSubmission {
  */
 function recallAt(
   runner: KeyedOptions["runner"],
-  key: TransactionKey,
+  { key, counts }: { readonly key: TransactionKey; readonly counts: PayloadFilter },
   participants: readonly NodeId[],
   withinMs: number,
   done: (recalled: Recalled) => void,
@@ -405,7 +410,7 @@ function recallAt(
         timeoutMs,
         (read) => {
           if ("result" in read) {
-            const used = usedKeyIn(participant, read.result);
+            const used = usedKeyIn(participant, read.result, counts);
             if (used === "unused") unused.push(participant);
             else if (used !== null) found.push(used);
           } else {
@@ -427,11 +432,12 @@ function recallAt(
 }
 
 /** What one participant has stored, as its resource answers (participant/tables). null: it can't know any more. */
-function usedKeyIn(participant: NodeId, packed: Uint8Array): UsedKey | "unused" | null {
+function usedKeyIn(participant: NodeId, packed: Uint8Array, counts: PayloadFilter): UsedKey | "unused" | null {
   const [row] = unpackResults(packed)[0]?.rows ?? [];
   if (row === undefined) return "unused";
   const [transaction, request, own, value] = row;
   if (typeof transaction !== "string" || !(request instanceof Uint8Array) || !(own instanceof Uint8Array)) return null;
+  if (!counts(request)) return "unused";
   const results = new Map(isAtHome(request) ? [] : [[participant, own]]);
   return { transaction, value: typeof value === "string" ? value : "", results };
 }

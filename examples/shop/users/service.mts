@@ -3,10 +3,16 @@
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
+import Database from "better-sqlite3";
 import { connect } from "nemcon";
 import { enlistSqlite } from "nemcon/orm";
 
-const users = enlistSqlite({ client: connect(), participant: "users", required: true });
+const users = enlistSqlite({
+  client: connect(),
+  participant: "users",
+  required: true,
+  open: () => new Database("users.db"),
+});
 
 async function claim(request: IncomingMessage): Promise<[status: number, body: object]> {
   const { name, email } = (await json(request)) as { name: unknown; email: string };

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Pool, PoolClient } from "pg";
-import type { EnlistedService } from "../../../orm/index.ts";
+import type { Service } from "../../../orm/index.ts";
 import { ADD } from "./accounts.ts";
 
 /** The body of every request. */
@@ -50,7 +50,7 @@ export async function inTransaction(pool: Pool, work: (session: PoolClient) => P
 }
 
 /** Starts a server that answers 204, or 500 with the handler's error. @returns its origin */
-export async function listen(handle: BenchHandler, enlisted: () => EnlistedService | null): Promise<string> {
+export async function listen(handle: BenchHandler, enlisted: () => Service | null): Promise<string> {
   const answer: RequestListener = (request, response) => {
     handle(request).then(
       () => response.writeHead(204).end(),

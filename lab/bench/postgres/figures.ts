@@ -64,7 +64,6 @@ const figures: readonly FigurePlan[] = [
   ["http", "cpu", "http", "convoys", 32, 5],
   ["tickets-1", "rate", "tickets", "services-raw", 1, 0.42],
   ["tickets-32", "rate", "tickets", "services-raw", 32, 0.6],
-  ["enlisted", "rate", "enlisted", "join-pg", 32, 0.85],
   ["enlisted-local", "rate", "enlisted-local", "services-local", 32, 0.97],
   ["forced-writes", "writes", "convoys", null, 1, 5.5],
 ];

@@ -74,7 +74,6 @@ async function commitManually({ number, branches }: OneShot): Promise<void> {
 function wayOf({ way, target: name, services }: TransferRequest): Way {
   const { calls } = transferWays[way];
   if (calls === "services") return serviceWay(name, services, "/join");
-  if (calls === "join-pg") return serviceWay(name, services, "/join-pg");
   if (calls === "enlisted") return serviceWay(name, services, "/local");
   if (calls === "services-keyed") return serviceWay(name, services, "/join", true);
   if (calls === "enlisted-caller") return enlistedCallerWay(name, services, poolOf(BANKS[0]));

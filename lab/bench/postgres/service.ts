@@ -5,7 +5,7 @@
 
 import { json } from "node:stream/consumers";
 import pg, { type Pool } from "pg";
-import { enlist, joinPg } from "../../../orm/index.ts";
+import { enlist } from "../../../orm/index.ts";
 import { TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { book, inTransaction, listen, type BenchHandler, type ServiceCall } from "../databases/service.ts";
 
@@ -26,8 +26,6 @@ function handlerFor(pool: Pool, decisions: Pool): BenchHandler {
         );
       case "/commit":
         return decisions.query(`COMMIT PREPARED ${name}`);
-      case "/join-pg":
-        return joinPg(pool, request.headers[TICKET_HEADER.toLowerCase()], (session) => book(session, call));
       case "/join":
         return inTransaction(pool, async (session) => {
           const values = [request.headers[TICKET_HEADER.toLowerCase()]];

@@ -10,7 +10,6 @@ type Calls = "submit" | "keyed" | "http" | "interactive" | keyof typeof services
 const servicesFor = {
   services: "service",
   "services-keyed": "service",
-  "join-pg": "service",
   enlisted: "enlisted",
   "enlisted-caller": "enlisted",
 } as const;
@@ -52,7 +51,6 @@ export const transferWays = {
   tickets: plan("two services, nemcon's tickets", "convoys", "services"),
   "tickets-keyed": plan("two services, tickets with keys", "convoys", "services-keyed", FEW),
   "tickets-paxos": plan("two services, tickets, Paxos Commit", "paxos", "services", FEW),
-  "join-pg": plan("two services, joinPg", "convoys", "join-pg", FEW),
   enlisted: plan("two enlisted services", "convoys", "enlisted", FEW),
   "enlisted-caller": plan("two enlisted services, enlisted caller", "convoys", "enlisted-caller", FEW),
   keyed: plan("nemcon, with keys", "convoys", "keyed", FEW),

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Pool, PoolClient } from "pg";
 import type { Outcome } from "../../../client/index.ts";
-import type { EnlistedService } from "../../../orm/index.ts";
+import type { Service } from "../../../orm/index.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
 import { book, type ServiceCall } from "../databases/service.ts";
 import type { WayAnswer } from "../ways/way.ts";
@@ -37,7 +37,7 @@ export type ShopOrigins = Readonly<Record<ShopServiceName, string>>;
 
 /** A service's code in one of the ways. */
 export interface ShopApplication {
-  readonly enlisted: EnlistedService | null;
+  readonly enlisted: Service | null;
   /** Never rejects. */
   readonly place: (order: ShopOrder) => Promise<OrderOutcome>;
   readonly routes: Readonly<Record<string, (part: OrderPart) => Promise<unknown>>>;

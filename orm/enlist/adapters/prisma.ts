@@ -5,7 +5,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-import { propertyOf, type OrmMethod } from "../../endings.ts";
+import { propertyOf, type OrmMethod } from "../../properties.ts";
 import { checkRecognised } from "../../packages/prisma.ts";
 import { currentScope } from "../core/context.ts";
 import { callMarking } from "../effects/local-context.ts";

@@ -2,7 +2,7 @@
 
 import type { MessageHandler, Transacted, Transaction, TransactOptions } from "../../../client/index.ts";
 import { checkFunction } from "../../../runtime/errors/index.ts";
-import { ticketIn, type TicketHeader } from "../../join.ts";
+import { ticketIn, type TicketHeader } from "../../tickets.ts";
 import { atomic, type AtomicOptions } from "../transactions/atomic.ts";
 import { answerClientCalls } from "../transactions/client-calls.ts";
 import { watchClientTransact } from "../core/client-transact.ts";

@@ -1,6 +1,6 @@
 /** Warns of clients that send several calls in one request, since that request carries the ticket of only one caller. */
 
-import { propertyOf } from "../../endings.ts";
+import { propertyOf } from "../../properties.ts";
 import { warnOnce } from "../../warnings.ts";
 
 /** A batch of one call counts too, so that a test with one request at a time shows the warning. */

@@ -1,7 +1,7 @@
 /** The response of a request whose part has failed. It replaces the handler's, and tells the caller the cause. */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { propertyOf } from "../../endings.ts";
+import { propertyOf } from "../../properties.ts";
 import { warnOnce } from "../../warnings.ts";
 import { isOutage } from "./outage.ts";
 import { isUnverified } from "./unverified.ts";

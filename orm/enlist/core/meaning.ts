@@ -1,7 +1,7 @@
 /** What a text means for its connection's transaction, as far as all dialects agree. */
 
 import type { StatementFacts } from "../../../runtime/sql/index.ts";
-import { propertyOf } from "../../endings.ts";
+import { propertyOf } from "../../properties.ts";
 import type { StatementMeaning } from "./ports.ts";
 
 /** @param isReadOnly the access mode of a transaction whose text names none */

@@ -1,7 +1,7 @@
 /** Tells a pool's lack of a connection from the work's own errors, which may have the same codes. */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { propertyOf } from "../../endings.ts";
+import { propertyOf } from "../../properties.ts";
 
 const outages = new WeakSet<object>();
 /** The SQLSTATEs for a lost connection, for too many of them, and for a server that stops or starts. */

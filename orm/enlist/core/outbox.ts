@@ -2,7 +2,6 @@
 
 import type { Client } from "../../../client/index.ts";
 import { SEND_ALL, type MessageOperation, type MessageSender } from "../../../runtime/values/index.ts";
-import { invalid } from "../options.ts";
 import type { PendingEffect } from "./effect-ports.ts";
 
 interface UnsentMessage {
@@ -32,8 +31,7 @@ export class ScopeOutbox {
     const kept = this.messages.splice(0).filter(({ effect }) => !effect.isUndone);
     this.hasSent = kept.length > 0;
     for (const [at, all] of Map.groupBy(kept, (each) => each.at)) {
-      const { [SEND_ALL]: sendAll }: Partial<MessageSender> = await branchOf(at, all[0]?.client);
-      if (sendAll === undefined) throw invalid("send needs a client of nemcon 0.16.0 or later.");
+      const { [SEND_ALL]: sendAll } = (await branchOf(at, all[0]?.client)) as MessageSender;
       for (const some of inCalls(all)) await sendAll(some);
     }
   }

@@ -3,7 +3,7 @@
  * service's own last listener would end the process. So for a moment after a failure, these errors are only warned of.
  */
 
-import { propertyOf, type OrmMethod } from "../../endings.ts";
+import { propertyOf, type OrmMethod } from "../../properties.ts";
 import { warnOnce } from "../../warnings.ts";
 import { currentScope, withoutContext } from "./context.ts";
 

@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
-import { propertyOf, type OrmMethod } from "../../endings.ts";
+import { propertyOf, type OrmMethod } from "../../properties.ts";
 import { currentContext, type WorkContext } from "../core/context.ts";
 
 /** A local transaction, as the code within it sees it. */

@@ -4,7 +4,7 @@
  */
 
 import { factsOf, type Dialect } from "../../../runtime/sql/index.ts";
-import { propertyOf, type OrmMethod } from "../../endings.ts";
+import { propertyOf, type OrmMethod } from "../../properties.ts";
 import { currentContext, type Unjoined } from "../core/context.ts";
 import { enclosingMarks, markSender, startingMark, type LocalMark } from "./local-context.ts";
 import { invalid, type EnlistOptions } from "../options.ts";

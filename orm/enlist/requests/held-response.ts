@@ -12,7 +12,7 @@ import {
 } from "node:http";
 import { Socket } from "node:net";
 
-import type { OrmMethod } from "../../endings.ts";
+import type { OrmMethod } from "../../properties.ts";
 import type { EncodedResponse } from "./rollback-if.ts";
 
 export const HELD_BYTES = 2 ** 20;

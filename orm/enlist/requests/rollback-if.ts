@@ -2,7 +2,7 @@
 
 import * as zlib from "node:zlib";
 
-import { propertyOf } from "../../endings.ts";
+import { propertyOf } from "../../properties.ts";
 import { warnOnce } from "../../warnings.ts";
 import { invalid, type JoinedResponse } from "../options.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";

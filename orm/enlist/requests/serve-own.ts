@@ -3,7 +3,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:http";
 import { Socket } from "node:net";
 
-import { propertyOf } from "../../endings.ts";
+import { propertyOf } from "../../properties.ts";
 import { bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
 import { callerGone } from "../core/failure-response.ts";
 import { HeldResponse, TOO_LONG, type HandlerResponse, type HeaderList } from "./held-response.ts";

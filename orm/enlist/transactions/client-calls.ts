@@ -13,8 +13,7 @@ export function answerClientCalls(): void {
 
 function answer(lookup: unknown): void {
   const scope = currentScope();
-  // A scope of an earlier release, which may be in the same process, has no outbox.
-  if (scope?.isClosed === false && "outbox" in scope) (lookup as RequestLookup).request = requestOf(scope);
+  if (scope?.isClosed === false) (lookup as RequestLookup).request = requestOf(scope);
 }
 
 function requestOf(scope: TransactionScope): EnlistedRequest<Client, JoinedTransaction> {

@@ -20,7 +20,7 @@ export function knexSqlite(need: Need): Untyped {
 
 export const sqlitePuppets: Record<
   string,
-  (file: string, options: SqliteOptions, need: Need) => ReturnType<typeof serve>
+  (file: string, options: Omit<SqliteOptions, "open">, need: Need) => ReturnType<typeof serve>
 > = {
   typeorm: async (database, options, need) => {
     const source = new (need("typeorm").DataSource)({ type: "better-sqlite3", driver: Database, database, timeout });

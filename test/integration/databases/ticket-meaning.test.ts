@@ -1,10 +1,10 @@
 /** With a ticket, code does what it does without one, or the transaction aborts and says why. */
 
 import { readFileSync } from "node:fs";
-import { Pool, type PoolClient } from "pg";
+import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { checkParticipant, configFor } from "../../../cli/doctor/database.ts";
-import { joinPg } from "../../../orm/index.ts";
+import { enlist } from "../../../orm/index.ts";
 import { HERE, JOIN } from "../../../participant/resources/postgres/ticket-functions.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
@@ -147,11 +147,14 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       };
       const pool = new Pool({ connectionString: url, max: 1 });
       onTestFinished(() => pool.end());
+      const { join } = enlist(pool);
       const joinsAfterRollback = async (): Promise<boolean> => {
         const tx = await cluster.client.begin({ tickets: ["a"] });
         const joins = await tx.on("a").invite(async (ticket) => {
-          await joinPg(pool, ticket, () => Promise.reject(new Error("failed"))).catch(() => null);
-          return joinPg(pool, ticket, (db) => db.query(BALANCED)).then(Boolean, () => false);
+          await join(ticket, () => pool.query(BALANCED).then(() => Promise.reject(new Error("failed")))).catch(
+            () => null,
+          );
+          return join(ticket, () => pool.query(BALANCED)).then(Boolean, () => false);
         });
         await tx.abort();
         return joins;
@@ -210,25 +213,9 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       const pool = new Pool({ connectionString: url, max: 1 });
       onTestFinished(() => pool.end());
       const outcome = await cluster.client.transact((tx) =>
-        tx.on("a").invite((ticket) => joinPg(pool, ticket, (db) => db.query(BALANCED))),
+        tx.on("a").invite((ticket) => enlist(pool).join(ticket, () => pool.query(BALANCED))),
       );
       expect([outcome.kind, (await amounts()).length > 0]).toEqual(["committed", true]);
-    });
-
-    test("no write stays after the work's own ROLLBACK or COMMIT, however it is sent", async () => {
-      const { cluster, url, amounts } = await books("endings");
-      const pool = new Pool({ connectionString: url, max: 1 });
-      onTestFinished(() => pool.end());
-      const works: ((db: PoolClient) => Promise<unknown>)[] = [
-        (db) => db.query(`ROLLBACK; ${BALANCED}`),
-        (db) => (void db.query({ text: "abort" }), db.query(BALANCED)),
-        (db) => new Promise((resolve) => db.query("COMMIT", resolve)).then(() => db.query(BALANCED)),
-      ];
-      for (const work of works) {
-        const ordering = cluster.client.transact((tx) => tx.on("a").invite((ticket) => joinPg(pool, ticket, work)));
-        await expect(ordering).rejects.toMatchObject({ reason: "INVALID_REQUEST" });
-      }
-      expect(await amounts()).toEqual([]);
     });
 
     test("a role that one holder sets does not reach the next one's statements", async () => {

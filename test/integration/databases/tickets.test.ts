@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import type { Transaction } from "../../../client/index.ts";
-import { joinPg } from "../../../orm/index.ts";
+import { enlist } from "../../../orm/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
@@ -241,7 +241,7 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
       const pool = new Pool({ connectionString: url });
       onTestFinished(() => pool.end());
       await client.transact(async (tx) => {
-        await expect(joinPg(pool, await ticketAt(tx), () => 0)).rejects.toMatchObject({
+        await expect(enlist(pool).join(await ticketAt(tx), () => pool.query("SELECT 1"))).rejects.toMatchObject({
           reason: "TICKET_REFUSED",
           message: expect.stringContaining("Use the role of the database's participant"),
         });

@@ -95,7 +95,6 @@ export const notSimulated = [
   {
     files: [
       "acceptor/server.ts",
-      "coordinator/embedded.ts",
       "coordinator/server.ts",
       "participant/server.ts",
       "runtime/node/callers.ts",

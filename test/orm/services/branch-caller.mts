@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { connect } from "nemcon";
-import type { EnlistedService } from "nemcon/orm";
+import type { Service } from "nemcon/orm";
 import { mixedWork } from "./orm-work.mts";
 
 export const client = connect(undefined, { defaultTimeoutMs: 200_000 });
 
-export function callerOf(participant: string, { join }: EnlistedService) {
+export function callerOf(participant: string, { join }: Service) {
   /** Ends the transaction as planned. @returns its outcome, and the value or the error of the work */
   const joined = async (end: "commit" | "abort", work: () => unknown): Promise<[string, unknown]> => {
     const tx = await client.begin();

@@ -130,14 +130,14 @@ await assert.rejects(
   /foreign key/i,
 );
 
-const strict = enlistSqlite({ client, participant: "shop", strict: true });
+const strict = enlistSqlite({ client, participant: "shop", strict: true, open: () => new Database("shop.db") });
 await assert.rejects(put("a", new kysely.Kysely({ dialect: kyselyDialect(strict, kysely) })), /outside any request/);
 
 app.post("/", (_, response) => put("called").then(async () => response.json(await counts())));
 const server = app.listen(0, "127.0.0.1");
 await once(server, "listening");
 const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-enlistSqlite({ client, participant: "shop", services: { [origin]: "shop" } });
+enlistSqlite({ client, participant: "shop", services: { [origin]: "shop" }, open: () => new Database("shop.db") });
 await service.transact(async () => {
   await put("own");
   assert.deepEqual(await (await fetch(origin, { method: "POST" })).json(), [{ n: 0 }, { n: 0 }]);

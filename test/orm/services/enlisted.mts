@@ -15,16 +15,14 @@ import { NestFactory } from "@nestjs/core";
 import { PrismaPg } from "@prisma/adapter-pg";
 import { drizzle as overPg } from "drizzle-orm/node-postgres";
 import { pgTable, text } from "drizzle-orm/pg-core";
-import { drizzle as overPostgresJs } from "drizzle-orm/postgres-js";
 import express from "express";
 import fastify from "fastify";
 import { Hono } from "hono";
 import knexOf from "knex";
 import { Kysely, PostgresDialect } from "kysely";
 import { connect } from "nemcon";
-import { joinDrizzle, joinSequelize, type EnlistedService } from "nemcon/orm";
+import type { Service } from "nemcon/orm";
 import { Pool } from "pg";
-import postgres from "postgres";
 import { DataTypes, Sequelize, type Transaction } from "sequelize";
 import { DataSource, EntitySchema } from "typeorm";
 import { PrismaClient } from "./generated/client.ts";
@@ -65,7 +63,7 @@ type Optional<T> = T | null;
 
 async function expectOrm<Db>(
   name: string,
-  { join }: EnlistedService,
+  { join }: Service,
   ...[root, transaction, insert]: Parameters<typeof mixedWork<Db>>
 ): Promise<void> {
   await expectAtomic(
@@ -152,11 +150,6 @@ const findOrCreate = async (transaction: Transaction) => {
 };
 await expectAtomic("findOrCreate", "a", (ticket) =>
   ofSequelize.join(ticket, () => sequelize.transaction(findOrCreate)),
-);
-await expectAtomic("joinSequelize", "a", (ticket) => joinSequelize(sequelize, ticket, findOrCreate));
-const renaming = overPostgresJs({ client: postgres(url, { transform: postgres.pascal }) });
-await expectAtomic("transform", "a", (ticket) =>
-  joinDrizzle(renaming, ticket, async (db) => void (await db.insert(item).values({ id: "a" }))),
 );
 
 // A joined and a plain request resume from one promise, and Prisma would send both batches in the first one's context.

@@ -22,21 +22,6 @@ function exampleOf(page: string, part: string): string {
   );
 }
 
-test("a service serves its own database", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "nemcon-embedding-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const database = new SqliteDatabase(join(directory, "shop.db"));
-  database.exec("CREATE TABLE stock (id INTEGER PRIMARY KEY, left INTEGER); INSERT INTO stock VALUES (7, 5)");
-  writeFileSync(
-    join(directory, "service.mts"),
-    exampleOf("docs/use/older-ways.md#one-node-at-a-time", "nemcon/participant"),
-  );
-  const { stdout } = await promisify(execFile)(process.execPath, ["service.mts"], { cwd: directory });
-  expect(stdout).toBe("committed\n");
-  expect(database.prepare("SELECT left FROM stock").pluck().get()).toBe(4);
-  database.close();
-});
-
 test("a service runs everything itself", async () => {
   const directory = mkdtempSync(join(tmpdir(), "nemcon-embedding-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

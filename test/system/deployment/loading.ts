@@ -8,7 +8,7 @@ export const bothWays = {
     const client = connect(process.argv[2]);
     const work = async (tx) => {
       const result = await tx.on("bank-a").sql("SELECT typeof(?), ?", [required.real(1), required.decimal("1.5")]);
-      const refused = await required.orm.joinPg({}, "", () => 0, { required: true }).catch((error) => error);
+      const refused = await Promise.resolve().then(() => required.orm.enlist({})).catch((error) => error);
       console.log(...result.rows[0], result instanceof required.Result, refused instanceof NemconError);
       console.log(refused instanceof TransactionAborted, refused instanceof class extends NemconError {});
       throw new required.TransactionAborted(await tx.abort());
@@ -33,7 +33,6 @@ export const JEST_FILE = `
   test("the entries load", () => {
     expect(() => enlist({})).toThrow(NemconError);
     expect(require("nemcon/participant").serveParticipant).toBeDefined();
-    expect(require("nemcon/coordinator").serveCoordinator).toBeDefined();
   });
 
   test("a simulated cluster knows SQLite's errors", async () => {
@@ -67,7 +66,6 @@ export const JEST_FILE = `
 /** The expected errors show that the types have not become `any`. */
 export const TYPED_FILE = `
   import { connect } from "nemcon";
-  import { serveCoordinator } from "nemcon/coordinator";
   import { embed } from "nemcon/embedded";
   import { enlist } from "nemcon/orm";
   import { serveParticipant } from "nemcon/participant";
@@ -77,7 +75,7 @@ export const TYPED_FILE = `
   // @ts-expect-error
   enlist({}, { client }).transact((tx) => tx.on(1));
   // @ts-expect-error
-  export const others: number[] = [serveCoordinator, embed, serveParticipant, simulatedCluster].slice();
+  export const others: number[] = [embed, serveParticipant, simulatedCluster].slice();
 `;
 
 /** Jest's file for the fixture of enlisted services. The same key runs in both tests, since the cluster is reset. */

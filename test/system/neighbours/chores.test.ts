@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { postgresPrograms } from "../../../lab/bench/postgres/server.ts";
-import { joinPg } from "../../../orm/index.ts";
+import { enlist } from "../../../orm/index.ts";
 import { ExternalCluster } from "../../integration/databases/cluster.ts";
 import { condaPrograms } from "../../support/conda.ts";
 import { coveredWith, covering, inSoak } from "../../support/counts.ts";
@@ -151,10 +151,11 @@ async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSit
     const joined = hasTickets ? await client.begin() : null;
     if (joined !== null) {
       const pool = new Pool({ connectionString: site.address });
+      const service = enlist(pool);
       for (const id of [-1, -2])
         await joined
           .on("shop")
-          .invite((ticket) => joinPg(pool, ticket, (db) => db.query("INSERT INTO item (id) VALUES ($1)", [id])));
+          .invite((ticket) => service.join(ticket, () => pool.query("INSERT INTO item (id) VALUES ($1)", [id])));
       await pool.end();
     }
     const blocker = await client.begin({ timeoutMs: 120_000 });

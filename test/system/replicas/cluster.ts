@@ -5,6 +5,7 @@
 
 import { Pool } from "pg";
 import { expect, onTestFinished } from "vitest";
+import { enlist } from "../../../orm/index.ts";
 import { LinkProxies } from "../../../lab/cluster/link-proxies.ts";
 import { freePorts } from "../../../runtime/process/ports.ts";
 import { nemcon } from "../../cli/nemcon.ts";
@@ -98,6 +99,7 @@ export async function startCluster(layout: (typeof LAYOUTS)[number]) {
     });
     return pool.on("error", () => undefined);
   };
-  const pools = { pool: poolOf("stock"), poolOf, poolWay: own };
+  const pool = poolOf("stock");
+  const pools = { pool, service: enlist(pool), poolOf, poolWay: own };
   return { isTogether, group, postgres, ways, network, coordinators, services, address, ...pools };
 }

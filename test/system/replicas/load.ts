@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import type { Client } from "../../../client/index.ts";
-import { joinPg } from "../../../orm/index.ts";
 import { progresses } from "../processes.ts";
 import { Callers, PATIENT } from "./callers.ts";
 import type { Cluster } from "./cluster.ts";
@@ -186,7 +185,7 @@ export class Load {
         await tx
           .on("stock")
           .invite((ticket) =>
-            joinPg(this.cluster.pool, ticket, (db) => db.query("INSERT INTO entry VALUES ($1)", [id])),
+            this.cluster.service.join(ticket, () => this.cluster.pool.query("INSERT INTO entry VALUES ($1)", [id])),
           );
         commits.set(tx.id, history.begin());
       }));

@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import Database from "better-sqlite3";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { enlist, enlistSqlite, kyselyDialect, type MessagingService } from "../../../orm/index.ts";
+import { enlist, enlistSqlite, kyselyDialect, type Service } from "../../../orm/index.ts";
 import { knexSqlite } from "../../contract/puppets/sqlite.ts";
 import { carelessCaller, sharedOrms, type Ending, type Untyped } from "../../integration/databases/enlist/servers.ts";
 import { shared } from "../../orm/shared.ts";
@@ -17,7 +17,7 @@ const need = sharedOrms("knex", "typeorm", "kysely");
 const site = shared("own-connection", () => openSite("CREATE TABLE item (id INTEGER PRIMARY KEY, n)"));
 const items = () => site().rows("SELECT n FROM item ORDER BY id").join();
 const caller = () => ({ client: site().client, participant: "shop" });
-const joined = (service: MessagingService, end: Ending, work: () => unknown) =>
+const joined = (service: Service, end: Ending, work: () => unknown) =>
   carelessCaller(site().client, "shop")(end, (ticket) => service.join(ticket, work));
 const NEVER_MS = 600_000;
 
@@ -53,7 +53,7 @@ function withKysely(options = {}) {
 
 type Query = (sql: string) => Promise<Untyped>;
 type Orm = {
-  service: MessagingService;
+  service: Service;
   query: Query;
   transaction: (work: (query: Query) => Promise<unknown>) => Promise<unknown>;
 };

@@ -1,6 +1,6 @@
 /** Finds where a pool or an ORM lends its connections. */
 
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { knexClientOf } from "../../../packages/knex.ts";
 import { isLibsql, NO_LIBSQL } from "../../../packages/libsql.ts";
 import { mariadbPoolOf } from "../../../packages/mariadb.ts";

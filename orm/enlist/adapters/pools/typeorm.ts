@@ -1,6 +1,6 @@
 /** TypeORM, which uses its driver's pools. A replica can't see a joined request's writes, so its reads go to the primary. */
 
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { poolOfNode, type MysqlBorrower, type MysqlCluster } from "../../../packages/mysql2.ts";
 import {
   checkRunner,

@@ -3,12 +3,14 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 
 import { checkFunction } from "../../../../runtime/errors/index.ts";
-import { proxyRows, type ProxyQuery } from "../../../branch.ts";
+import type { Value } from "../../../../runtime/values/index.ts";
 import { currentContext, type WorkContext } from "../../core/context.ts";
 import { invalid } from "../../options.ts";
-import type { EnlistedService } from "../earlier-types.ts";
+import type { Service } from "../service.ts";
 import { lenderOf, runAlone, type SqliteConnection, type SqliteLender } from "./service.ts";
 import { rowsOf, withIntegers } from "./values.ts";
+
+type ProxyQuery = (sql: string, parameters: unknown[], method: string) => Promise<{ rows: unknown[] }>;
 
 type ProxyBatch = (
   queries: readonly { readonly sql: string; readonly params: unknown[]; readonly method: string }[],
@@ -32,10 +34,7 @@ interface OpenTransaction {
  *
  * @throws NemconError INVALID_REQUEST
  */
-export function drizzleDatabase<Db extends DrizzleDatabase>(
-  service: EnlistedService,
-  make: (driver: ProxyDriver) => Db,
-): Db {
+export function drizzleDatabase<Db extends DrizzleDatabase>(service: Service, make: (driver: ProxyDriver) => Db): Db {
   const [lender, storage] = [lenderOf(service), new AsyncLocalStorage<OpenTransaction>()];
   checkFunction(make, "The function that creates Drizzle's database");
   // SQLite's drivers have one connection, so code may use the database itself within its transaction's function.
@@ -83,6 +82,11 @@ function proxyDriverOf(lender: SqliteLender, enclosing: () => SqliteConnection |
     }
   };
   return [query, batch];
+}
+
+/** Against its own types, Drizzle takes only undefined for "no row". */
+function proxyRows(rows: Value[][], method: string): { rows: unknown[] } {
+  return { rows: method === "get" ? (rows[0] as Value[]) : rows };
 }
 
 function nested(): Error {

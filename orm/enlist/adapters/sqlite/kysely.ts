@@ -1,13 +1,80 @@
-/** Kysely's driver for a service from `enlistSqlite`. */
+/** Kysely's dialect for a service from `enlistSqlite`. */
 
+import { checkFunction } from "../../../../runtime/errors/index.ts";
 import { factsOf, sqlite } from "../../../../runtime/sql/index.ts";
-import { type KyselyConnection, type KyselyDriver, type KyselyQuery, type KyselyResult } from "../../../branch.ts";
 import { invalid } from "../../options.ts";
-import type { SqliteConnection, SqliteLender } from "./service.ts";
+import type { Service } from "../service.ts";
+import { lenderOf, type SqliteConnection, type SqliteLender } from "./service.ts";
 import type { SqliteResult } from "../../routes/sqlite/statement.ts";
 import { objectsOf, withIntegers } from "./values.ts";
 
-class LentConnection implements Pick<KyselyConnection, "executeQuery"> {
+interface KyselyQuery {
+  readonly sql: string;
+  readonly parameters: readonly unknown[];
+  readonly query: { readonly kind: string; readonly returning?: unknown };
+}
+
+interface KyselyResult<Row> {
+  readonly rows: Row[];
+  readonly numAffectedRows?: bigint;
+  readonly insertId?: bigint;
+}
+
+interface KyselyConnection {
+  executeQuery<Row>(query: KyselyQuery): Promise<KyselyResult<Row>>;
+  streamQuery<Row>(query: KyselyQuery): AsyncIterableIterator<KyselyResult<Row>>;
+}
+
+interface KyselyDriver {
+  init(): Promise<void>;
+  acquireConnection(): Promise<KyselyConnection>;
+  beginTransaction(connection?: object): Promise<void>;
+  commitTransaction(connection?: object): Promise<void>;
+  rollbackTransaction(connection?: object): Promise<void>;
+  releaseConnection(connection?: object): Promise<void>;
+  savepoint?(connection: object, name: string): Promise<void>;
+  rollbackToSavepoint?(connection: object, name: string): Promise<void>;
+  releaseSavepoint?(connection: object, name: string): Promise<void>;
+  destroy(): Promise<void>;
+}
+
+/** The module `kysely`, or these three of its exports. */
+interface SqliteClasses<Adapter, Compiler, Introspector, Db> {
+  readonly SqliteAdapter: new () => Adapter;
+  readonly SqliteQueryCompiler: new () => Compiler;
+  readonly SqliteIntrospector: new (db: Db) => Introspector;
+}
+
+interface KyselyDialect<Adapter, Compiler, Introspector, Db> {
+  createDriver(): KyselyDriver;
+  createAdapter(): Adapter;
+  createQueryCompiler(): Compiler;
+  createIntrospector(db: Db): Introspector;
+}
+
+/**
+ * A dialect for a SQLite participant: `new Kysely({ dialect: kyselyDialect(service, kysely) })`. It refuses `stream`
+ * with INVALID_REQUEST, except on a service's own connection.
+ *
+ * @param service what `enlistSqlite` returns
+ */
+export function kyselyDialect<Adapter, Compiler, Introspector, Db>(
+  service: Service,
+  kysely: SqliteClasses<Adapter, Compiler, Introspector, Db>,
+): KyselyDialect<Adapter, Compiler, Introspector, Db> {
+  const driver = driverOf(lenderOf(service));
+  checkFunction((kysely as Partial<typeof kysely> | undefined)?.SqliteAdapter, "SqliteAdapter, of the module kysely,");
+  return {
+    createDriver: () => driver,
+    // Kysely lends one connection at a time for SQLite, so a request that waits for a lock would stop its holder.
+    createAdapter: () =>
+      Object.defineProperty(new kysely.SqliteAdapter(), "supportsMultipleConnections", { value: true }),
+    createQueryCompiler: () => new kysely.SqliteQueryCompiler(),
+    createIntrospector: (db) => new kysely.SqliteIntrospector(db),
+  };
+}
+
+class LentConnection implements KyselyConnection {
   readonly lent: SqliteConnection;
   /** Whether raw SQL has begun a transaction, and not ended it. */
   private hasBegun = false;
@@ -40,13 +107,12 @@ function kyselyResultOf<Row>(result: SqliteResult): KyselyResult<Row> {
   return { rows: objectsOf(result) as Row[] };
 }
 
-export function kyselyDriverOf(lender: SqliteLender): KyselyDriver {
+function driverOf(lender: SqliteLender): KyselyDriver {
   const named = (verb: string) => (connection: object, name: string) =>
     send(connection, `${verb} "${name.replaceAll('"', '""')}"`);
   return {
     init: () => Promise.resolve(),
-    // The released type says that no connection streams, and Kysely accepts that type.
-    acquireConnection: async () => new LentConnection(await lender()) as LentConnection & KyselyConnection,
+    acquireConnection: async () => new LentConnection(await lender()),
     beginTransaction: (connection, settings?: { readonly accessMode?: string }) =>
       send(connection, settings?.accessMode === "read only" ? "BEGIN DEFERRED" : "BEGIN"),
     commitTransaction: (connection) => send(connection, "COMMIT"),

@@ -1,7 +1,7 @@
 /** Values and errors between SQLite and Prisma. They are stored and reported as by Prisma's own adapters for SQLite. */
 
 import type { Parameter, SqlValue } from "../../../../runtime/values/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import type { SqliteResult } from "../../routes/sqlite/statement.ts";
 
 export type TimestampFormat = "iso8601" | "unixepoch-ms";

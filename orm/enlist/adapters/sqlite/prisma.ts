@@ -3,7 +3,7 @@
 import { currentScope } from "../../core/context.ts";
 import { invalid } from "../../options.ts";
 import { WITHOUT_EXTENSION } from "../../../packages/prisma.ts";
-import type { EnlistedService } from "../earlier-types.ts";
+import type { Service } from "../service.ts";
 import { prismaError, prismaParameter, prismaRows, type PrismaRows, type TimestampFormat } from "./prisma-values.ts";
 import { lenderOf, runAlone, type SqliteConnection, type SqliteLender } from "./service.ts";
 import type { SqliteResult } from "../../routes/sqlite/statement.ts";
@@ -44,7 +44,7 @@ interface Adapter extends Queryable {
  * @throws NemconError INVALID_REQUEST
  */
 export function prismaAdapter(
-  service: EnlistedService,
+  service: Service,
   options: { readonly timestampFormat?: TimestampFormat } = {},
 ): AdapterNames & { connect(): Promise<Adapter> } {
   const [lender, { timestampFormat = "iso8601", ...others }] = [lenderOf(service), options];

@@ -1,32 +1,26 @@
 /** A service whose database is a SQLite participant. It has no pool, so nemcon's drivers borrow their loans here. */
 
-import { checkFunction } from "../../../../runtime/errors/index.ts";
 import { sqlite } from "../../../../runtime/sql/index.ts";
 import type { Parameter, Value } from "../../../../runtime/values/index.ts";
-import { noStream } from "../../../branch.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { isLibsql, NO_LIBSQL } from "../../../packages/libsql.ts";
 import { branchOptions, type BranchOptions } from "../../routes/branch/session.ts";
 import { carryOnTo } from "../../calls/services.ts";
 import { currentContext } from "../../core/context.ts";
+import type { Loan } from "../../core/ports.ts";
 import { checkOptions, invalid } from "../../options.ts";
 import { noteStatement } from "../../effects/plain-transactions.ts";
 import { serviceOf, type Service } from "../service.ts";
-import type { EnlistedService } from "../earlier-types.ts";
 import { refusesWrites } from "../../core/strict.ts";
 import { delayShutdown, holdShutdown } from "../../core/waiting-work.ts";
 import { OwnWork } from "../../routes/sqlite/own-work.ts";
 import { sqlitePool } from "../../routes/sqlite/pool.ts";
 import { sqliteStatement, type SqliteResult } from "../../routes/sqlite/statement.ts";
-import { UnjoinedWork } from "../../routes/sqlite/unjoined.ts";
 import { objectsOf, withIntegers } from "./values.ts";
 
 export interface SqliteOptions extends BranchOptions {
-  /**
-   * Opens a new connection of better-sqlite3 to the participant's file, for requests without a ticket. Absent: their
-   * statements go through nemcon too.
-   */
-  readonly open?: (() => object) | undefined;
+  /** Opens a new connection of better-sqlite3 to the participant's file, for requests without a ticket. */
+  readonly open: () => object;
 }
 
 export interface SqliteService extends Service {
@@ -45,6 +39,8 @@ export interface SqliteConnection {
 /** Lends a connection that belongs to the running request. */
 export type SqliteLender = () => Promise<SqliteConnection>;
 
+const NEEDS_OPEN =
+  'enlistSqlite needs a function that opens the participant\'s file, for requests without a ticket: add open: () => new Database("shop.db").';
 const LENDER = Symbol.for("nemcon.sqlite");
 
 /**
@@ -62,18 +58,17 @@ export function enlistSqlite(given: SqliteOptions): SqliteService {
   if (isLibsql(given) || isLibsql(propertyOf(given, "client"))) throw invalid(NO_LIBSQL);
   const { open: openOwn, ...others } = { ...given };
   checkOptions(others);
-  if (openOwn !== undefined) checkFunction(openOwn, "The option open");
   const options = branchOptions(others);
-  const own: OwnWork | undefined = openOwn && new OwnWork(openOwn, (statement) => void delayShutdown(pool, statement));
-  const pool = sqlitePool(options, () => own?.checkServed(options.participant));
+  if (typeof openOwn !== "function") throw invalid(NEEDS_OPEN);
+  const own: OwnWork = new OwnWork(openOwn, (statement) => void delayShutdown(pool, statement));
+  const pool = sqlitePool(options, () => own.checkServed(options.participant));
   carryOnTo(options);
-  const unjoined = new UnjoinedWork(options);
   const lender: SqliteLender = async () => {
     const context = currentContext();
     const isRefused = refusesWrites(options, context);
     const joined = context?.kind === "scope" && !isRefused ? await context.borrow(pool) : null;
-    const ownLoan = joined === null ? own?.borrow(isRefused) : undefined;
-    const loan = joined ?? ownLoan ?? unjoined.borrow(isRefused);
+    const ownLoan = joined === null ? own.borrow(isRefused) : null;
+    const loan = (joined ?? ownLoan) as Loan;
     const endHold = context?.kind === "scope" && joined === null ? holdShutdown(pool) : null;
     const open = context?.kind === "unjoined" ? context.openTransactions : undefined;
     return {
@@ -94,12 +89,12 @@ export function enlistSqlite(given: SqliteOptions): SqliteService {
   return Object.assign(serviceOf(pool), { query, [LENDER]: lender });
 }
 
-export function isService(value: unknown): value is EnlistedService {
-  return propertyOf(value, "middleware") !== undefined;
+function noStream(): never {
+  throw invalid("Kysely's stream() is refused: nemcon returns all rows of a result at once. Read pages with LIMIT.");
 }
 
 /** @throws NemconError INVALID_REQUEST */
-export function lenderOf(service: EnlistedService): SqliteLender {
+export function lenderOf(service: Service): SqliteLender {
   const lender = (service as { readonly [LENDER]?: SqliteLender } | undefined)?.[LENDER];
   if (lender === undefined) throw invalid("This driver is for SQLite: pass what enlistSqlite has returned.");
   return lender;

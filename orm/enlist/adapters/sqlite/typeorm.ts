@@ -4,7 +4,7 @@
  */
 
 import { factsOf, sqlite } from "../../../../runtime/sql/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import {
   newSqliteRunner,
   queryWith,

@@ -6,7 +6,7 @@
 import { subscribe } from "node:diagnostics_channel";
 import { createRequire } from "node:module";
 
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { memberAt } from "../../../packages/members.ts";
 import { isCallToNemcon, type CurrentCallees } from "../ports.ts";
 import { currentContext, withoutContext } from "../../core/context.ts";

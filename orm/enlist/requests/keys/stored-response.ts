@@ -3,7 +3,7 @@
 import { deflateSync, inflateSync } from "node:zlib";
 
 import { limits } from "../../../../runtime/values/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { warnOnce } from "../../../warnings.ts";
 import type { HandlerResponse, HeaderList } from "../held-response.ts";
 import { invalid } from "../../options.ts";

@@ -141,7 +141,7 @@ export class ComparedPool implements BranchPool {
     const level = theirs["isolation"] as IsolationName;
     if (isStronger(wanted, level))
       throw invalid(
-        `The service asks for ${wanted}, and its participant's isolation is ${level}. Upgrade the participant to 0.14.0 or later, or raise its setting isolation.`,
+        `The service asks for ${wanted}, and its participant's isolation is ${level}. Raise the participant's setting isolation.`,
       );
     const isUsual = session.isShared && current === sample.settings && adopted === theirs && level === wanted;
     if (isUsual && session.answerId !== undefined) this.usualAnswers.set(sample, session.answerId);

@@ -8,7 +8,7 @@ import {
   isSharedTicket,
   nativeReplyIn,
   sqliteFailureIn,
-  verdictIn,
+  isExpectationMet,
   withExpectation,
   type NativeCommand,
   type NativeHead,
@@ -102,7 +102,7 @@ export class BranchSession {
     return this.sendInOrder(await this.local.before(text), values, native);
   }
 
-  /** To be called before the first statement. Every participant that gives its answers an id knows `BEGINS_LOCAL`. */
+  /** To be called before the first statement. */
   expect(expectation: ExpectedSettings): void {
     this.expectation = expectation;
     this.local.isDeferring = true;
@@ -114,12 +114,9 @@ export class BranchSession {
     if (this.first !== null) return this.first.then(() => send());
     const { answerId, otherwise } = this.expectation;
     this.first = send(withExpectation(text, answerId)).then(async (result) => {
-      const verdict = verdictIn(result);
-      if (verdict === "met") return result;
+      if (isExpectationMet(result)) return result;
       await otherwise(this.another()).catch((thrown: unknown) => Promise.reject(this.scope.fail(thrown)));
-      if (verdict === "unmet") return send();
-      const unchecked = new Error("A participant of an earlier release has taken over. Try again.");
-      throw this.scope.fail(Object.assign(unchecked, { code: "40001" }));
+      return send();
     });
     return this.first;
   }
@@ -172,7 +169,7 @@ export type ReplyOf<Name> = NativeReply<Extract<NativeHead, { readonly database:
 /** @throws NemconError INVALID_REQUEST */
 export function replyIn<Name extends NativeHead["database"]>(result: Result, database: Name): ReplyOf<Name> {
   const reply = nativeReplyIn(result);
-  if (reply === null) throw invalid("The branch route needs a coordinator and a participant later than 0.11.0.");
+  if (reply === null) throw invalid("The participant has not answered as a database does.");
   if (reply.head.database !== database)
     throw invalid(
       `The service uses ${database}, and its participant ${reply.head.database}. Both must use the same database.`,

@@ -1,7 +1,7 @@
 /** mysql2: the stand-in is a new connection of the service's own driver, whose socket leads to a loan. */
 
 import { mysql } from "../../../../runtime/sql/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { connectionLike, type MysqlCommand, type PrivateMysqlConnection } from "../../../packages/mysql2.ts";
 import { invalid } from "../../options.ts";
 import type { Loan, PoolDriver } from "../../core/ports.ts";

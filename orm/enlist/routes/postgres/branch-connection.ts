@@ -3,7 +3,7 @@
 import { EventEmitter } from "node:events";
 
 import type { Parameter } from "../../../../runtime/values/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { recorderInto, type PgClasses, type PgQuery } from "../../../packages/pg.ts";
 import type { PgConnection, PgRows } from "./driver.ts";
 import type { BranchSession } from "../branch/session.ts";

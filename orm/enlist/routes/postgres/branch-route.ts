@@ -1,7 +1,7 @@
 /** Adds what PostgreSQL ties to a transaction: its failure after an error, local settings and deferred constraints. */
 
 import { settingChanges } from "../../../../runtime/sql/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import type { Loan, DriverStatement } from "../../core/ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import { textRows } from "./driver.ts";

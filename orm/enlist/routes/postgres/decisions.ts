@@ -1,6 +1,6 @@
 /** Learns the decisions of prepared parts from PostgreSQL itself, since a callee need not know any coordinator. */
 
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { pollDecision } from "../../core/decision.ts";
 import type { Lender } from "../../core/ports.ts";
 import { textRows, type PgConnection } from "./driver.ts";

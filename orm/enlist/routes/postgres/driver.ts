@@ -3,7 +3,7 @@
 import { EventEmitter } from "node:events";
 
 import { factsOf, postgres } from "../../../../runtime/sql/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { isOfPrisma, noteQueryOfOperation, WITHOUT_EXTENSION } from "../../../packages/prisma.ts";
 import { currentScope } from "../../core/context.ts";
 import { invalid } from "../../options.ts";

@@ -1,6 +1,6 @@
 /** Begins a part on a connection, in one round trip, and with plans that its session keeps. */
 
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { JOINED } from "../../../other-parts.ts";
 import type { IsolationName } from "../../options.ts";
 import type { PgConnection } from "./driver.ts";

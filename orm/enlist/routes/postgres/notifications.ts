@@ -7,7 +7,7 @@
  */
 
 import { notifyArgumentsIn, type StatementFacts } from "../../../../runtime/sql/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import type { DriverStatement } from "../../core/ports.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 

@@ -2,7 +2,7 @@
 
 import { hash } from "node:crypto";
 
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import type { IdleWire, PgWire } from "../../../packages/pg.ts";
 import { invalid } from "../../options.ts";
 import { textRows, type PgConnection } from "./driver.ts";

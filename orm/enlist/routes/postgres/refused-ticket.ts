@@ -1,8 +1,8 @@
 /** Tells a made-up ticket from one that is in use, since `nemcon.join` refuses both with the same error. */
 
 import { hashOfTicket } from "../../../../runtime/values/index.ts";
-import { propertyOf } from "../../../endings.ts";
-import { asRefusal } from "../../../join.ts";
+import { propertyOf } from "../../../properties.ts";
+import { asRefusal } from "../../../tickets.ts";
 import { markUnverified } from "../../core/unverified.ts";
 import type { PgConnection } from "./driver.ts";
 import { pipelined } from "./pipeline.ts";

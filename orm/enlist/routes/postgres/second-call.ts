@@ -5,7 +5,7 @@
 
 import { NemconError } from "../../../../runtime/errors/index.ts";
 import { sharingRequest } from "../../../../runtime/values/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import { unseenChanges, type OtherParts } from "../../../other-parts.ts";
 import { isCancelled } from "../../core/failure-response.ts";
 import type { EnlistOptions } from "../../options.ts";
@@ -48,7 +48,7 @@ export class SecondCall {
   /** Fails a part that has used the table without seeing another part's changes. */
   async refuse(table: string): Promise<void> {
     const { scope, pool } = this;
-    const remedy = remedyOf(pool.options) ?? "A coordinator of 0.17.0 or later runs it again with a shared session.";
+    const remedy = remedyOf(pool.options) ?? "The coordinator runs it again with a shared session.";
     const why = `${unseenChanges(table)} ${remedy} If they use different rows, set independentCalls: true.`;
     scope.explain(new NemconError("INVALID_REQUEST", why, scope.failure === null ? {} : { cause: scope.failure }));
     if (this.canShare) await scope.report(pool, sharingRequest(why));

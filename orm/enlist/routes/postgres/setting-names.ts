@@ -1,6 +1,6 @@
 /** PostgreSQL does not list an application's own settings, so their names are taken from what reads them. */
 
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import type { DriverStatement } from "../../core/ports.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 

@@ -19,7 +19,7 @@ export function sqlitePool(options: BranchOptions, checkFile: () => Promise<OwnD
   const openRoute = async (scope: TransactionScope): Promise<PartRoute> => {
     const session = await BranchSession.open(scope, options, await scope.ticketFor(pool));
     try {
-      // Another database, or an earlier release, would run the service's first write before its answer showed that.
+      // Another kind of database would run the service's first write before its answer showed that.
       await sqliteStatement("SELECT 1", []).runOn(session);
       pragmas ??= pragmasOf(await checkFile());
       const comment = pragmas();

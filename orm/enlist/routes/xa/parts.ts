@@ -3,7 +3,7 @@
 import { NemconError } from "../../../../runtime/errors/index.ts";
 import { mysql, type IsolationName } from "../../../../runtime/sql/index.ts";
 import { hashOfTicket, isSharedTicket } from "../../../../runtime/values/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import type { PooledMariadbConnection } from "../../../packages/mariadb.ts";
 import { pollDecision } from "../../core/decision.ts";
 import { markOutage } from "../../core/outage.ts";

@@ -8,7 +8,7 @@ import {
   withSharedLocks,
   type Dialect,
 } from "../../../../runtime/sql/index.ts";
-import { propertyOf } from "../../../endings.ts";
+import { propertyOf } from "../../../properties.ts";
 import type { PooledMariadbConnection } from "../../../packages/mariadb.ts";
 import { conflict } from "../../core/conflict.ts";
 import { markOutage } from "../../core/outage.ts";

@@ -7,7 +7,6 @@ import { UnreadableBytes } from "../../../../runtime/packing/index.ts";
 import {
   limits,
   packResults,
-  runsOnce,
   sqliteFailureText,
   unpackWork,
   type BranchWork,
@@ -243,7 +242,6 @@ export class Executor {
     if (work.operations.length > limits.operationsPerBranch)
       return no(call, "LIMIT_EXCEEDED", `A branch has at most ${limits.operationsPerBranch} operations.`, true);
     const operations = work.operations.every(isOnDatabase) ? work.operations : work.operations.filter(isOnDatabase);
-    branch.runsOnce ||= runsOnce(operations[0]);
     const isPlain = work.heading.kind === "none" && operations === work.operations;
     const own = isPlain ? null : this.onOwnTables(call, branch, work);
     if (own !== null && "kind" in own) return own;
@@ -284,7 +282,6 @@ export class Executor {
       return no(call, reason, detail, false);
     }
     if (typeof outcome !== "string") return this.conflict(call, outcome);
-    branch.waitsFor = null;
     return outcome === "later" ? { kind: "later" } : { kind: "worked", item: request.item, ok: true, result: ONE_ROW };
   }
 
@@ -343,7 +340,6 @@ export class Executor {
     own: OwnWork | null,
   ): ResourceAnswer {
     const answer = outcome.ok ? this.succeeded(call, branch, outcome, own) : this.failed(call, branch, outcome);
-    if (answer.kind !== "blocked") branch.waitsFor = null;
     return answer;
   }
 
@@ -419,7 +415,7 @@ export class Executor {
     const encounter = decideLockConflict(
       call,
       request.act === "prepare",
-      holders.map((holder) => this.open.holder(holder, transaction)),
+      holders.map((holder) => this.open.holder(holder)),
     );
     // A part that gives way loses a whole request, and its rerun would overtake the next one. So the older call waits first.
     const isPatient = call.mayWait && holders.some((holder) => this.open.fileTurn.of(holder) !== null);
@@ -427,10 +423,8 @@ export class Executor {
       for (const holder of holders) this.giveWay(holder, transaction);
       return this.run(call, this.workOf(call));
     }
-    if (call.mayWait && encounter !== "conflict") {
-      this.open.noteWait(transaction, holders);
+    if (call.mayWait && encounter !== "conflict")
       return { kind: "blocked", by: holders, isBrief: encounter !== "wait" };
-    }
     if (request.act === "prepare") this.open.forget(transaction);
     // It gives up its locks with the whole transaction.
     return no(call, reason, detail, false);

@@ -33,26 +33,9 @@ export class OpenBranches implements Others {
     this.guards = guards;
   }
 
-  /** @param requester wants a lock of the transaction */
-  holder(transaction: TransactionId, requester: TransactionId): LockHolder {
-    const { phase, began, votedAtOnce, runsOnce } = this.branches.get(transaction) ?? newBranch();
-    // The requester waits for it, as for a branch that can no longer give way.
-    if (runsOnce && !this.isWaitingFor(transaction, requester)) return { transaction, began, phase: "voted" };
+  holder(transaction: TransactionId): LockHolder {
+    const { phase, began, votedAtOnce } = this.branches.get(transaction) ?? newBranch();
     return { transaction, began, phase: phase === "active" ? "working" : votedAtOnce ? "voted-at-once" : "voted" };
-  }
-
-  private isWaitingFor(waiter: TransactionId, holder: TransactionId): boolean {
-    const reached = new Set([waiter]);
-    for (const each of reached) for (const next of this.branches.get(each)?.waitsFor ?? []) reached.add(next);
-    return reached.has(holder);
-  }
-
-  /** A new wait may close a cycle through a branch that runs once, so the waiting calls are tried again then. */
-  noteWait(transaction: TransactionId, holders: readonly TransactionId[]): void {
-    const branch = this.branches.get(transaction);
-    if (branch === undefined || branch.waitsFor?.join() === holders.join()) return;
-    branch.waitsFor = holders;
-    if (holders.some((holder) => this.isWaitingFor(holder, transaction))) this.lockTable.noteReleased();
   }
 
   /**

@@ -1,6 +1,5 @@
 /** One branch in memory: what it would change, its locks by name of its transaction. */
 
-import type { TransactionId } from "../../../../protocols/index.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 import type { BranchKey, TableChange } from "../../../tables/index.ts";
 import type { HeldKey } from "./held.ts";
@@ -34,10 +33,6 @@ export interface SqliteBranch {
   made: Changes;
   /** What has to be unchanged at its vote, beside the rows of `changes`; null: nothing. */
   reads: ReadSet | null;
-  /** Nobody can run its transaction again, so it gives way only in a deadlock. */
-  runsOnce: boolean;
-  /** The holders of the locks for which its call waits; null: no call waits. */
-  waitsFor: readonly TransactionId[] | null;
   /** The innermost last. */
   savepoints: readonly Savepoint[];
   /** What it changes in nemcon's own tables. */
@@ -84,8 +79,6 @@ export function newBranch(): SqliteBranch {
     changes: noChanges,
     made: noChanges,
     reads: null,
-    runsOnce: false,
-    waitsFor: null,
     savepoints: NO_SAVEPOINTS,
     own: [],
     key: null,

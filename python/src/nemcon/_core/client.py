@@ -397,12 +397,11 @@ def _run_until_decided(
     shared: Sequence[str],
     runs: FailedRuns,
 ) -> T:
-    # Servers before 0.17.0 refuse this field.
     sharing = {"shared": shared} if shared else {}
     headers, home = ({}, {}) if key is None else ({"Idempotency-Key": json.dumps(key)}, {"keyAt": key_at})
     failures = 0
     outages = 0
-    # A retry names its first attempt. Servers that don't answer with `began` refuse `since`.
+    # A retry names its first attempt.
     retry: dict[str, int] = {}
     while True:
         transaction = None

@@ -45,9 +45,6 @@ class OwnRoute(Route):
             if sql_state(error) in REFUSALS:
                 raise NemconError("TICKET_REFUSED", REFUSALS[sql_state(error)]) from None
             raise database_failure("The join", error) from error
-        if not ending.startswith("SET CONSTRAINTS"):
-            # The trigger of earlier participants takes a check of deferred constraints for a COMMIT.
-            raise NemconError("TICKET_REFUSED", "This database's participant must be nemcon 0.11.0 or later.")
         self._ending: str = ending
         self._scans: str = scans
         # These statements are sent with the next savepoint or with PREPARE, which saves a round trip.

@@ -109,7 +109,7 @@ class Loan:
         if facts.refusal is not None:
             raise self.scope.fail(facts.refusal)
         if facts.notifies and not self._route.notifications.can_record:
-            raise self.scope.refuse("NOTIFY under a ticket needs a participant of nemcon 0.16.0 or later to record it.")
+            raise self.scope.refuse("The participant can't record a NOTIFY under a ticket. Run nemcon doctor.")
         if self._route.notifications.may_notify(facts):
             # The recording is a write, which must not run in another loan's savepoint.
             facts.is_query = False

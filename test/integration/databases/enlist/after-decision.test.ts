@@ -7,7 +7,7 @@ import { grpcDial } from "../../../../client/connection/connection.ts";
 import { connect, type Client, type ConnectOptions } from "../../../../client/index.ts";
 import { systemTime, Time } from "../../../../client/time.ts";
 import { serveCoordinator } from "../../../../coordinator/index.ts";
-import type { EnlistedService } from "../../../../orm/index.ts";
+import type { Service } from "../../../../orm/index.ts";
 import { loadConfig } from "../../../../runtime/config/index.ts";
 import { silentLog } from "../../../../runtime/logs/index.ts";
 import { patchingHttp, stateOf, turns, watchWarnings } from "../../../orm/globals.ts";
@@ -23,7 +23,7 @@ import { enlistedShop } from "./shop.ts";
 type WithLock = <T>(key: string, job: () => Promise<T>) => Promise<T>;
 
 /** The manual's recipe, over one lock in this process. */
-function lockOf(service: EnlistedService): Promise<WithLock> {
+function lockOf(service: Service): Promise<WithLock> {
   let released = Promise.resolve();
   const acquire = (): Promise<() => void> => {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -145,7 +145,7 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
     const service = {
       ...open("own").service,
       transactionId: () => id,
-      afterDecision: (work: never) => decisions.push(work),
+      afterDecision: (work: unknown) => void decisions.push(work as never),
     };
     const withLock = await lockOf(service);
     for (const job of [turns, turns]) await withLock("last", job);

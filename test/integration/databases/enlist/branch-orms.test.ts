@@ -1,6 +1,6 @@
 /** The route `branch` under each driver and ORM, with the examples of its page. The programs have the rules. */
 
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test } from "vitest";
@@ -11,14 +11,7 @@ import { nodeOrms, runIn } from "../../../support/orms.ts";
 import { pageOf } from "../../../system/manual/page.ts";
 import { ExternalCluster } from "../cluster.ts";
 
-const PROGRAMS = [
-  "branch-caller.mts",
-  "branch-mysql.mts",
-  "branch-postgres.mts",
-  "branch-sqlite.mts",
-  "sqlite.mts",
-  "orm-work.mts",
-];
+const PROGRAMS = ["branch-caller.mts", "branch-mysql.mts", "branch-postgres.mts", "branch-sqlite.mts", "orm-work.mts"];
 const ITEM = "CREATE TABLE item (id VARCHAR(20) PRIMARY KEY, n INT)";
 const KINDS = [
   "id Int @id",
@@ -38,7 +31,6 @@ async function project(provider?: string) {
   const take = pageOf(
     "docs/use/orms.md#on-mysql-and-mariadb",
     "orm/README.md#the-branch-route-on-postgresql",
-    "docs/use/older-ways.md#kysely-and-drizzle-on-a-sqlite-branch",
     "docs/use/orms.md#on-sqlite",
   );
   // test/system/sqlite/own-connection.test.ts runs this one.
@@ -109,10 +101,7 @@ test("Kysely, Drizzle and Prisma run through SQLite participants, and differ onl
     db.close();
     await cluster.serve(name, { database });
   }
-  await expectPassed("sqlite.mts", cluster.coordinator.address);
   symlinkSync(join(cluster.directory, "shop.db"), join(folder, "shop.db"));
-  const withOwnConnection = readFileSync(join(folder, "branch-sqlite.mts"), "utf8");
-  writeFileSync(join(folder, "remote-sqlite.mts"), withOwnConnection.replace(/, open: .*?"\)/, ""));
-  for (const program of ["branch-sqlite.mts", "remote-sqlite.mts"]) await expectPassed(program);
+  await expectPassed("branch-sqlite.mts");
   await expectTypes(folder, ...PROGRAMS);
 });

@@ -1,6 +1,7 @@
 /** PostgreSQL on the route `branch`. A plain request is the judge. */
 
 import { AsyncResource } from "node:async_hooks";
+import Database from "better-sqlite3";
 import { DatabaseError, type Client, type PoolConfig } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { enlistSqlite, type EnlistOptions } from "../../../../orm/index.ts";
@@ -178,7 +179,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       "option binary": replica({}, { binary: true } as PoolConfig),
     };
     for (const [cause, on] of Object.entries(different)) await expectRefused(on, cause, async () => 1);
-    const ended = await calling("commit", (ticket) => enlistSqlite(asCaller).join(ticket, () => 1));
+    const ended = await calling("commit", (ticket) =>
+      enlistSqlite({ ...asCaller, open: () => new Database() }).join(ticket, () => 1),
+    );
     expect(ended).toEqual(["aborted", saying("uses sqlite, and its participant postgres")]);
   });
 

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
 import type { ConsumerNotice, HandlingFailure } from "../../../../client/index.ts";
-import type { MessagingService } from "../../../../orm/index.ts";
+import type { Service } from "../../../../orm/index.ts";
 import { freePorts } from "../../../../runtime/process/ports.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -13,7 +13,7 @@ import { runExample } from "./examples.ts";
 import { sharedRoutes } from "./routes.ts";
 import { takeMessages } from "./servers.ts";
 
-async function topicWith(service: MessagingService, ...bodies: string[]) {
+async function topicWith(service: Service, ...bodies: string[]) {
   const topic = `t${randomUUID()}`;
   await service.atomic(() => Promise.all(bodies.map((body) => service.send(topic, body))));
   const stop = new AbortController();

@@ -1,8 +1,9 @@
 /** `atomic`, `send` and the hooks of ORMs, beyond what the steps of test/contract/cases/8-effects.yaml can express. */
 
+import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { TransactionAborted } from "../../../../client/index.ts";
-import { enlist, enlistSqlite, kyselyDialect, type MessagingService } from "../../../../orm/index.ts";
+import { enlist, enlistSqlite, kyselyDialect, type Service } from "../../../../orm/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { refuse } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -124,7 +125,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     },
   );
 
-  function plainly(orm: string): { service: MessagingService; transaction: Untyped } {
+  function plainly(orm: string): { service: Service; transaction: Untyped } {
     if (orm === "sqlite") {
       const { service } = open("sqlite");
       const db = new (need("kysely").Kysely)({ dialect: kyselyDialect(service, need("kysely")) });
@@ -201,7 +202,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
       watchWarnings();
       const callee = enlisted();
       const add = async () => callee.put(String(await callee.value("SELECT count(*) FROM item")));
-      const serve = ({ middleware }: MessagingService, work: () => Promise<unknown>) =>
+      const serve = ({ middleware }: Service, work: () => Promise<unknown>) =>
         serveHttp((request, response) =>
           middleware(request, response, () =>
             work().then(
@@ -286,6 +287,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
       enlistSqlite({
         client: { ...client, transact: async () => ({ kind, transaction: "t" }) as Untyped },
         participant: "shop",
+        open: () => new Database(),
       }).atomic(String);
     await expect(ending("aborted")).rejects.toBeInstanceOf(TransactionAborted);
     await expect(ending("unknown")).rejects.toMatchObject({

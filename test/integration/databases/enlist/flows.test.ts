@@ -7,7 +7,7 @@ import { Pool } from "pg";
 import { compileFunction } from "node:vm";
 import { examplesOf } from "../../../system/manual/page.ts";
 import type { Transaction, TransactOptions } from "../../../../client/index.ts";
-import { enlist, joinPg, type EnlistOptions } from "../../../../orm/index.ts";
+import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
 import { patchingHttp } from "../../../orm/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { takeMessages } from "./servers.ts";
@@ -242,9 +242,6 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
     const stranger = other().enlisted(other().asCaller);
     const using = (use: (ticket: string) => unknown) =>
       flow((_, tx) => tx.on("carts").invite(use), { shared: ["carts"] });
-    expect(await using((ticket) => joinPg(a.pool, ticket, String))).toMatchObject({
-      error: saying("only an enlisted"),
-    });
     expect(await using((ticket) => a.pool.query("SELECT nemcon.join($1)", [ticket]))).toHaveProperty("error");
     expect(await using((ticket) => stranger.service.join(ticket, String))).toMatchObject({
       error: saying("is for carts, but the service's option participant says elsewhere"),

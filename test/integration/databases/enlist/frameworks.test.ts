@@ -8,7 +8,7 @@ import { gzipSync } from "node:zlib";
 import { Hono } from "hono";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../../client/index.ts";
-import { enlist, hasGraphqlErrors, joinPg, type EnlistOptions } from "../../../../orm/index.ts";
+import { enlist, hasGraphqlErrors, type EnlistOptions } from "../../../../orm/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { refuse, saying, TICKET } from "../../../orm/recording.ts";
 import { ownFolder } from "../../../orm/service.ts";
@@ -293,10 +293,10 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("client.transact is warned of for a call without a ticket, and not for work that joins or is meant to be outside", async () => {
     const on = open();
     const url = await serving(on);
-    const { service, pool, put } = on.enlisted({ services: { [url]: "shop" } });
+    const { service, put } = on.enlisted({ services: { [url]: "shop" } });
     const outcome = await on.client.transact(async (tx) => {
       await tx.on("shop").fetch(url);
-      await tx.on("shop").invite((ticket) => joinPg(pool, ticket, (db) => put("b", db)));
+      await tx.on("shop").invite((ticket) => service.join(ticket, () => put("b")));
       await service.outside(() => put("c"));
       return service.bind(() => put("later"));
     });

@@ -8,12 +8,13 @@ import { DatabaseSync } from "node:sqlite";
 import { buffer } from "node:stream/consumers";
 import { compileFunction } from "node:vm";
 import { Hono } from "hono";
+import Database from "better-sqlite3";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { parse } from "yaml";
 import { embed } from "../../../../embedded/index.ts";
 import { storedKeyOf } from "../../../../orm/enlist/requests/keys/request.ts";
-import { enlist, enlistSqlite, type EnlistedService, type EnlistOptions } from "../../../../orm/index.ts";
+import { enlist, enlistSqlite, type Service, type EnlistOptions } from "../../../../orm/index.ts";
 import { loadConfig } from "../../../../runtime/config/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { temporaryDirectory } from "../../../runtime/journal/journals.ts";
@@ -55,12 +56,12 @@ function caller(url: string, key: string = randomUUID()) {
   return { key, send, post };
 }
 
-function serve({ middleware }: EnlistedService, handler: Handler): Promise<string> {
+function serve({ middleware }: Service, handler: Handler): Promise<string> {
   return serveHttp((request, response) => middleware(request, response, () => handler(request, response)));
 }
 
 /** @param write inserts a row, and returns how many there are */
-async function expectReplayUntilExpiry(service: EnlistedService, write: () => Promise<unknown>): Promise<void> {
+async function expectReplayUntilExpiry(service: Service, write: () => Promise<unknown>): Promise<void> {
   const url = await serve(service, async (request, response) =>
     response.writeHead(request.url === "/" ? 200 : 500).end(String(await write())),
   );
@@ -79,7 +80,7 @@ test("on SQLite a response is replayed until keys.keepMs is over", async () => {
   file.close();
   const client = await embed({ directory, participants: { file: { database, keys: { keepMs: 1_000 } } } });
   onTestFinished(() => client.close());
-  const service = enlistSqlite({ client, participant: "file", idempotency });
+  const service = enlistSqlite({ client, participant: "file", idempotency, open: () => new Database(database) });
   await expectReplayUntilExpiry(service, async () => {
     await service.query("INSERT INTO item VALUES (NULL)");
     return (await service.query("SELECT count(*) AS n FROM item"))[0]?.["n"];
@@ -119,7 +120,7 @@ describe.skipIf(isMissing("mariadb"))("on MariaDB", () => {
 });
 
 type Echo = (body: Untyped) => Promise<string>;
-const frameworks: Record<string, (service: EnlistedService, echo: Echo) => Promise<string>> = {
+const frameworks: Record<string, (service: Service, echo: Echo) => Promise<string>> = {
   "node:http": (service, echo) =>
     serve(service, async (request, response) =>
       response.writeHead(201, { Location: "/a" }).end(await echo(JSON.parse(String(await buffer(request))))),

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { enlist, prismaExtension, type MessagingService } from "../../../../orm/index.ts";
+import { enlist, prismaExtension, type Service } from "../../../../orm/index.ts";
 import { watchWarnings } from "../../../orm/globals.ts";
 import { refuse } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";
@@ -28,7 +28,7 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
     return { file: join(folder, "generated", "client.ts"), close: () => rmSync(folder, { recursive: true }) };
   });
 
-  async function connect(orm: string): Promise<{ service: MessagingService; local: Local }> {
+  async function connect(orm: string): Promise<{ service: Service; local: Local }> {
     const { url, asCaller, enlisted } = shop();
     const { service, pool, local } = enlisted(asCaller);
     if (orm === "pg") return { service, local };

@@ -2,8 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { enlist, joinSequelize, prismaExtension } from "../../../../orm/index.ts";
-import { clientOf } from "../../../../orm/packages/drizzle.ts";
+import { enlist, prismaExtension } from "../../../../orm/index.ts";
 import { TESTED_VERSIONS } from "../../../../orm/packages/members.ts";
 import { watchWarnings } from "../../../orm/globals.ts";
 import { saying } from "../../../orm/recording.ts";
@@ -196,14 +195,13 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect(await items()).toBe("commit");
   });
 
-  test.for(["joinSequelize", "enlist"])("%s follows the decision with prependSearchPath", async (how) => {
+  test("Sequelize follows the decision with prependSearchPath", async () => {
     const { root, calling, items } = await open("Sequelize");
     root.options.dialectOptions = { prependSearchPath: true };
-    const service = how === "enlist" ? enlist(root) : null;
+    const service = enlist(root);
     for (const end of ["commit", "abort"] as const) {
       const work = async (transaction: unknown) => void (await root.query(insert(end), { transaction }));
-      const call = (ticket: string) =>
-        service?.join(ticket, () => root.transaction(work)) ?? joinSequelize(root, ticket, work);
+      const call = (ticket: string) => service.join(ticket, () => root.transaction(work));
       expect((await calling(end, call))[1]).toBeUndefined();
     }
     expect(await items()).toBe("commit");
@@ -235,7 +233,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect(await joined(send)).toEqual(["aborted", saying("without prismaExtension")]);
     expect([await extended(send), warnings()]).toEqual([["aborted", 1], []]);
     await extended(() => write(insert("a")));
-    clientOf({ session: {} });
-    expect(warnings()).toEqual([saying("version of @prisma/adapter-pg"), saying("version of drizzle-orm")]);
+    expect(warnings()).toEqual([saying("version of @prisma/adapter-pg")]);
   });
 });

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import Database from "better-sqlite3";
 import { enlistSqlite } from "../../../../orm/index.ts";
 import { shared } from "../../../orm/shared.ts";
 import { lent, sharedCoordinator } from "./servers.ts";
@@ -24,14 +25,15 @@ export function sharedRoutes() {
       const { service, put, value, joined } = own.enlisted({ ...own.asCaller, route }, { max });
       return { ...own, service, put, joined, count: async () => Number(await value("SELECT count(*) FROM item")) };
     }
-    const judge = enlistSqlite({ client: file().client, participant: "decided" });
+    const openFile = () => new Database(join(coordinator().directory, "decided.db"));
+    const judge = enlistSqlite({ client: file().client, participant: "decided", open: openFile });
     const own = lent(file(), async () =>
       (await judge.query("DELETE FROM item RETURNING id"))
         .map(({ id }) => id as string)
         .toSorted()
         .join(),
     );
-    const service = enlistSqlite(own.asCaller);
+    const service = enlistSqlite({ ...own.asCaller, open: openFile });
     const put = async (id: string) => void (await service.query("INSERT INTO item VALUES (?)", [id]));
     return { ...own, service, put, count: async () => (await service.query("SELECT id FROM item")).length };
   }

@@ -25,6 +25,8 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
+const open = () => new Database(join(directory, "site.db"));
+
 type Service = ReturnType<typeof enlistSqlite>;
 
 async function worker(
@@ -37,7 +39,7 @@ async function worker(
     service.middleware(request, response, () => handle(service, request.url).then(() => response.end())),
   );
   const service = patchingHttp(() =>
-    enlistSqlite({ client, participant: "site", services: { [url]: "site" }, ...own, ...options }),
+    enlistSqlite({ client, participant: "site", services: { [url]: "site" }, open, ...own, ...options }),
   );
   return url;
 }

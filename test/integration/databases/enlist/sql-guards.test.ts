@@ -1,12 +1,11 @@
 /** The conditions within the SQL that a joined service sends to PostgreSQL's catalogs. Stryker does not mutate those. */
 
 import { Client } from "pg";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { samplePg } from "../../../../orm/enlist/routes/postgres/sample.ts";
 import { EndOfTransactionCache } from "../../../../orm/enlist/routes/postgres/catalog.ts";
 import { KEEP_LOCKS } from "../../../../orm/enlist/routes/postgres/session-locks.ts";
 import { OtherParts, type TextQuery } from "../../../../orm/other-parts.ts";
-import { warnIfUnwritten } from "../../../../orm/unwritten.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { sharedServer } from "./servers.ts";
 
@@ -73,16 +72,6 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await db.query(INSERT);
     expect((await db.query("SELECT FROM pg_locks WHERE relation = 'item_pkey'::regclass")).rowCount).toBe(0);
     expect(await sharedTable(new OtherParts(query, "'nc1:a:t/2'"), db)).toBe("item");
-  });
-
-  test("reads, sequences, nemcon's tables and others' writes do not count as a part's writes", async () => {
-    const { db, query } = await session();
-    await prepare("u/1", INSERT);
-    await db.query(`${READ}; SELECT nextval('item_id_seq'); DELETE FROM nemcon.own`);
-    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-    onTestFinished(() => warn.mockRestore());
-    await warnIfUnwritten(query, () => "work that only reads");
-    expect(warn.mock.calls).toMatchObject([[expect.any(String), { code: "NEMCON_WROTE_NOTHING" }]]);
   });
 
   test("a part keeps each advisory lock of its own session in its mode, and takes no other", async () => {

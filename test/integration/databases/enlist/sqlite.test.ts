@@ -4,20 +4,13 @@ import { once } from "node:events";
 import { get } from "node:http";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import Database from "better-sqlite3";
 import { expect, test, vi } from "vitest";
-import { replyIn } from "../../../../orm/enlist/routes/branch/session.ts";
 import { currentScope } from "../../../../orm/enlist/core/context.ts";
 import { serviceOf } from "../../../../orm/enlist/adapters/service.ts";
 import { lenderOf } from "../../../../orm/enlist/adapters/sqlite/service.ts";
-import {
-  drizzleDatabase,
-  drizzleDriver,
-  enlistSqlite,
-  kyselyDialect,
-  prismaAdapter,
-  prismaExtension,
-} from "../../../../orm/index.ts";
-import { patchingHttp, turns, watchWarnings } from "../../../orm/globals.ts";
+import { drizzleDatabase, enlistSqlite, kyselyDialect, prismaAdapter, prismaExtension } from "../../../../orm/index.ts";
+import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { recordingPool, refuse, saying } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";
 import { serveHttp } from "../../../support/http-server.ts";
@@ -36,6 +29,7 @@ const file = shared("file", () => {
   db.close();
   return coordinator().serve("file", { database });
 });
+const open = () => new Database(join(coordinator().directory, "file.db"));
 const INSERT = "INSERT INTO item VALUES (?)";
 
 function enlisted(options: object = {}) {
@@ -46,7 +40,7 @@ function enlisted(options: object = {}) {
       await client.submit({ branches: [{ participant: "file", operations: [{ sql: "DELETE FROM item" }] }] });
     return String(rows);
   });
-  const service = patchingHttp(() => enlistSqlite({ ...own.asCaller, waitMs: 60_000, ...options }));
+  const service = patchingHttp(() => enlistSqlite({ ...own.asCaller, open, waitMs: 60_000, ...options }));
   const joined = (end: Ending, work: () => unknown) => own.calling(end, (ticket) => service.join(ticket, work));
   /** Runs the work without a ticket, and with one. */
   const expectRows = async (rows: string, work: () => Promise<void>) => {
@@ -84,7 +78,7 @@ test("a statement has SQLite's values and errors, and an abort undoes it", async
     expect(await service.query("SELECT ? / 2 a, ? b, x'ff' c", [7, 0.5])).toEqual([
       { a: 3, b: 0.5, c: Buffer.of(255) },
     ]);
-    expect([await service.query("COMMIT"), await service.query("SELECT id FROM item")]).toEqual([[], [{ id: "a" }]]);
+    expect(await service.query("SELECT id FROM item")).toEqual([{ id: "a" }]);
   });
   expect([await joined("abort", () => put("a")), await items()]).toEqual([["aborted", []], ""]);
 });
@@ -93,19 +87,21 @@ test("wrong options and services are refused by name", async () => {
   const { service, asCaller } = enlisted();
   for (const [more, cause] of [
     [{ strikt: true }, "no option"],
+    [{ open: undefined }, "add open: () => new Database("],
     [{ route: "own" }, "Only PostgreSQL"],
     [{ client: undefined }, "two options"],
     [{ participant: undefined }, "two options"],
     [{ services: { "http://127.0.0.1:9": "" } }, "A participant in"],
   ] as const)
-    expect(() => enlistSqlite({ ...asCaller, ...(more as object) })).toThrow(cause);
+    expect(() => enlistSqlite({ ...asCaller, open, ...(more as object) })).toThrow(cause);
   for (const address of ["no url", "http://a?secret", "http://me:secret@a", "ws://a", "http://*.a"])
-    expect(() => enlistSqlite({ ...asCaller, services: { [address]: "a" } })).toThrow(/takes origins(?!.*secret)/);
+    expect(() => enlistSqlite({ ...asCaller, open, services: { [address]: "a" } })).toThrow(
+      /takes origins(?!.*secret)/,
+    );
   for (const options of [{ timestampFormat: "other" }, { other: 1 }])
     expect(() => prismaAdapter(service, options as never)).toThrow("only option");
   expect(() => prismaAdapter(undefined as never)).toThrow("pass what enlistSqlite");
-  expect(() => drizzleDriver(undefined as never)).toThrow("tx.on(name)");
-  expect(() => kyselyOf({} as never)).toThrow("tx.on(name)");
+  expect(() => kyselyOf({} as never)).toThrow("pass what enlistSqlite");
   expect(() => drizzleDatabase(service, 1 as never)).toThrow("must be a function");
   await expect(service.transact(1 as never)).rejects.toThrow("must be a function");
 });
@@ -115,59 +111,6 @@ test("strict refuses stray writes, also after a commit, and no reads", async () 
   const [, late] = await joined("commit", () => put("a").then(() => service.bind(put)));
   for (const write of [put, late as typeof put]) await expect(write("b")).rejects.toThrow("outside any request");
   expect([await service.query("SELECT 1 a"), await items()]).toEqual([[{ a: 1 }], "a"]);
-});
-
-test("without a ticket, transactions and writes take turns, and a read waits for neither", async () => {
-  const { borrow, put, service, client, items } = enlisted();
-  const [one, other, begin, transact] = [
-    await borrow(),
-    await borrow(),
-    vi.spyOn(client, "begin"),
-    vi.spyOn(client, "transact"),
-  ];
-  await Promise.all([one.run("BEGIN"), one.run("BEGIN"), one.run(INSERT, ["undone"])]);
-  const order: string[] = [];
-  const waiting = [
-    put("b").then(() => order.push("write")),
-    turns()
-      .then(() => other.run("BEGIN"))
-      .then(() => order.push("begin")),
-  ];
-  expect([
-    await service.query("SELECT id FROM item"),
-    await turns(),
-    begin.mock.calls.length,
-    transact.mock.calls.length,
-  ]).toEqual([[], undefined, 1, 0]);
-  one.release();
-  await Promise.all(waiting);
-  await other.run("ROLLBACK");
-  expect([order, await items()]).toEqual([["write", "begin"], "b"]);
-});
-
-test("without a ticket, neither an idle transaction nor one that could not begin stops others for ever", async () => {
-  const { borrow, put, client, items } = enlisted({ waitMs: 1 });
-  const db = await borrow();
-  vi.spyOn(client, "begin").mockImplementationOnce(refuse);
-  await expect(db.run("BEGIN")).rejects.toThrow("no");
-  await expect(db.run("SAVEPOINT s")).rejects.toThrow("outside a transaction");
-  await db.run("BEGIN");
-  await put("a");
-  await db.run("COMMIT");
-  expect(await items()).toBe("a");
-});
-
-test("without a ticket, whatever does not commit throws", async () => {
-  const { borrow, client } = enlisted();
-  const [db, orphan] = [await borrow(), "INSERT INTO line VALUES ('none')"];
-  const aborted = { reason: "OPERATION_FAILED", details: { abortReason: expect.any(String) } };
-  await expect(db.run(orphan)).rejects.toMatchObject(aborted);
-  for (const sql of ["BEGIN", orphan]) await db.run(sql);
-  await expect(db.run("COMMIT")).rejects.toMatchObject(aborted);
-  vi.spyOn(client, "transact").mockResolvedValueOnce({ kind: "unknown" } as never);
-  await expect(db.run(orphan)).rejects.toMatchObject({ reason: "DEADLINE_EXCEEDED" });
-  vi.spyOn(client, "query").mockImplementationOnce(refuse);
-  await expect(db.run("SELECT 1")).rejects.toThrow("no");
 });
 
 test("Kysely has ids, transactions and savepoints, and several connections at once", async () => {
@@ -210,7 +153,7 @@ test("Drizzle's database belongs to its open transaction, and a batch is atomic"
 });
 
 test("Prisma's adapter ends its transactions itself, and needs the extension in a joined request", async () => {
-  const { service, expectRows, joined, client } = enlisted();
+  const { service, expectRows, joined } = enlisted();
   const adapter = await prismaAdapter(service, { timestampFormat: "unixepoch-ms" }).connect();
   const query = (sql: string, ...args: unknown[]) => ({ sql, args, argTypes: [] });
   const work = async () => {
@@ -242,32 +185,6 @@ test("Prisma's adapter ends its transactions itself, and needs the extension in 
   expect(await joined("commit", read)).toEqual(["aborted", saying("without prismaExtension")]);
   expect(await ((await joined("commit", () => service.bind(read)))[1] as typeof read)()).toMatchObject({ rows: [[1]] });
   await expect(adapter.executeScript()).rejects.toThrow("Migrations are refused");
-  vi.spyOn(client, "begin").mockImplementationOnce(refuse);
-  await expect(adapter.startTransaction()).rejects.toThrow("no");
-});
-
-test("on one branch, Kysely and Drizzle have their usual results, and no transactions of their own", async () => {
-  const [{ client, items }, { item, make }] = [enlisted(), drizzleParts()];
-  await client.transact(async (tx) => {
-    const [kysely, drizzle] = [kyselyOf(tx.on("file")), make(drizzleDriver(tx.on("file")))];
-    const insert = (id: string) => kysely.insertInto("item").values({ id });
-    expect(await kysely.executeQuery(insert("a"))).toEqual({
-      rows: [],
-      numAffectedRows: 1n,
-      insertId: expect.any(BigInt),
-    });
-    expect(await kysely.executeQuery(insert("b").returning("id"))).toEqual({ rows: [{ id: "b" }] });
-    expect(await need("kysely").sql`SELECT x'ff' a`.execute(kysely)).toEqual({ rows: [{ a: Buffer.of(255) }] });
-    await expect(kysely.transaction().execute(String)).rejects.toThrow("transaction() is refused");
-    await expect(kysely.selectFrom("item").selectAll().stream().next()).rejects.toThrow("stream() is refused");
-    expect(kysely.introspection).toBeInstanceOf(need("kysely").SqliteIntrospector);
-    expect([await drizzle.all("select 'begin'"), await drizzle.get("select 1, 2")]).toEqual([[["begin"]], [1, 2]]);
-    await expect(drizzle.transaction(String)).rejects.toMatchObject({
-      cause: { message: saying("transaction() is refused") },
-    });
-    await expect(drizzle.batch([drizzle.delete(item)])).rejects.toThrow("batch() is refused");
-  });
-  expect(await items()).toBe("a,b");
 });
 
 test("the abort's detail has nemcon's refusal, and nothing of the service's own error", async () => {
@@ -414,9 +331,4 @@ test("late work of a run that was repeated does not follow the next run's commit
   );
   for (const [run, write] of late.entries()) await write(String(run)).catch(String);
   expect(await items()).toBe("1");
-});
-
-test("the ordinary result of an earlier release is not taken for a reply", async () => {
-  const result = await file().client.query("file", "SELECT 1");
-  expect(() => replyIn(result, "sqlite")).toThrow("later than 0.11.0");
 });

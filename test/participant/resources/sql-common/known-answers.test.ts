@@ -7,7 +7,7 @@ import {
   isNativeError,
   nativeReplyIn,
   nativeResult,
-  verdictIn,
+  isExpectationMet,
   withExpectation,
 } from "../../../../runtime/values/index.ts";
 
@@ -23,18 +23,18 @@ async function send(statement: string, zone: string) {
     },
   );
   const { answerId = "" } = nativeReplyIn(result)!.head as { answerId?: string };
-  return { answerId, seen: [verdictIn(result), isNativeError(result), ...ran] };
+  return { answerId, seen: [isExpectationMet(result), isNativeError(result), ...ran] };
 }
 
 test("it runs under the same settings, and not under others or after the participant has forgotten them", async () => {
   const { answerId } = await send(JOIN, "UTC");
   await send(JOIN, "Asia/Tokyo");
   const expecting = withExpectation("work", answerId);
-  expect((await send(expecting, "UTC")).seen).toEqual(["met", false, JOIN, "work"]);
-  expect((await send(expecting, "Asia/Tokyo")).seen).toEqual(["unmet", true, JOIN]);
-  expect((await send(withExpectation("work", "0".repeat(32)), "UTC")).seen).toEqual(["unmet", true]);
+  expect((await send(expecting, "UTC")).seen).toEqual([true, false, JOIN, "work"]);
+  expect((await send(expecting, "Asia/Tokyo")).seen).toEqual([false, true, JOIN]);
+  expect((await send(withExpectation("work", "0".repeat(32)), "UTC")).seen).toEqual([false, true]);
 });
 
 test("no other statement can be run again by an id", async () => {
-  expect(await send("work", "UTC")).toEqual({ answerId: "", seen: ["unchecked", false, "work"] });
+  expect(await send("work", "UTC")).toEqual({ answerId: "", seen: [false, false, "work"] });
 });

@@ -1,7 +1,6 @@
 /** A branch votes yes only if what it has read is unchanged, and other writes from outside do not disturb it. */
 
 import { describe, expect, onTestFinished, test } from "vitest";
-import { RUNS_ONCE } from "../../../../runtime/values/index.ts";
 import { Bench, id, redoOf, sql, voteOf, type Sql } from "./bench.ts";
 
 const SCHEMA = String.raw`
@@ -148,19 +147,6 @@ test("the flush after an abort releases waiting writers, also after a migration"
   bench.resource.apply([{ transaction: id(1), request: { act: "abort" }, began: 0, mayWait: false }]);
   bench.resource.guard.beforeCommit();
   expect(bench.rows("SELECT * FROM nemcon_held")).toEqual([]);
-});
-
-test("a transaction that runs once gives way to an older one only in a deadlock", () => {
-  const bench = open();
-  const older = (text: string) => voteOf(bench.work(id(1), 1, sql(text), true));
-  const once = (text: string) => voteOf(bench.work(id(2), 1, sql(RUNS_ONCE + text), true));
-  expect([older(FIRST_ROW), once(OTHER_ROW), older(OTHER_ROW), once(WRITE)]).toEqual(["ok", "ok", "blocked", "ok"]);
-  expect([bench.resource.hasReleased(), once(FIRST_ROW), bench.resource.hasReleased()]).toEqual([
-    false,
-    "blocked",
-    true,
-  ]);
-  expect([older(OTHER_ROW), once(FIRST_ROW)]).toEqual(["ok", "CONFLICT"]);
 });
 
 test("a migration keeps no writer waiting for a branch that has not voted", () => {

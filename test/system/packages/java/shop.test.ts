@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { Client, Pool } from "pg";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../../client/index.ts";
-import { joinPg } from "../../../../orm/index.ts";
+import { enlist } from "../../../../orm/index.ts";
 import { startPuppet, type Puppet } from "../../../contract/puppet.ts";
 import { programOf } from "../../../orm/service.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../../support/database-servers.ts";
@@ -74,9 +74,10 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
     await postgres.create("shop", ...SCHEMA);
     await postgres.create("stock", "CREATE TABLE reserved (n int)", "CREATE TABLE visits (n int)");
     stockPool = new Pool({ connectionString: postgres.urlOf("stock") });
-    stock = createServer(({ method, headers }, response) => {
-      const sql = `INSERT INTO ${method === "POST" ? "reserved" : "visits"} VALUES (1)`;
-      void joinPg(stockPool, headers["nemcon-ticket"], (db) => db.query(sql)).finally(() => response.end());
+    const { middleware } = enlist(stockPool);
+    stock = createServer((request, response) => {
+      const sql = `INSERT INTO ${request.method === "POST" ? "reserved" : "visits"} VALUES (1)`;
+      middleware(request, response, () => void stockPool.query(sql).finally(() => response.end()));
     });
     await once(stock.listen(places.stock.application, "127.0.0.1"), "listening");
     await group.add(places.stock, { database: postgres.urlOf("stock"), callees: {}, args: [] }).start();

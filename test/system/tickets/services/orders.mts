@@ -4,12 +4,13 @@ import { createServer } from "node:http";
 import { drizzle } from "drizzle-orm/node-postgres";
 import { integer, pgTable } from "drizzle-orm/pg-core";
 import { connect } from "nemcon";
-import { joinDrizzle } from "nemcon/orm";
+import { enlist } from "nemcon/orm";
 import pg from "pg";
 
 const { PORT, DATABASE, COORDINATOR, NEXT } = process.env;
 const pool = new pg.Pool({ connectionString: DATABASE }).on("error", () => undefined);
 pool.on("connect", (connection) => connection.on("error", () => undefined));
+const service = enlist(pool);
 const db = drizzle(pool);
 const entry = pgTable("entry", { id: integer() });
 const client = connect(COORDINATOR, { defaultTimeoutMs: 5_000 });
@@ -17,7 +18,7 @@ const client = connect(COORDINATOR, { defaultTimeoutMs: 5_000 });
 async function order(id, protocol) {
   const outcome = await client.transact(
     async (tx) => {
-      await tx.on("orders").invite((ticket) => joinDrizzle(db, ticket, (own) => own.insert(entry).values({ id })));
+      await tx.on("orders").invite((ticket) => service.join(ticket, () => db.insert(entry).values({ id })));
       await (await tx.on("stock").fetch(`${NEXT}/${id}`, { method: "POST" })).text();
       await tx.on("orders").send("placed", id);
     },

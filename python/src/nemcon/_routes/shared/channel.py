@@ -16,7 +16,6 @@ from ..._errors import NemconError, TransactionAborted
 
 # A statement must not be repeated, so it is never sent on a connection that the server may be closing as idle.
 IDLE_S = 1.0
-TOO_OLD = "Python's shared sessions need a sidecar, a coordinator and a participant of nemcon 0.17.0 or later."
 
 
 class Channel(_Api):
@@ -56,8 +55,6 @@ class Channel(_Api):
             raise _explained(error) from None
         if "reply" not in answer:
             raise NemconError("COORDINATOR_UNREACHABLE", answer.get("detail", "No result came."), retryable=True)
-        if answer["reply"] is None:
-            raise NemconError("INVALID_REQUEST", TOO_OLD)
         return answer["reply"]
 
     def exchange(self, request: Request) -> tuple[Any, bytes]:
@@ -79,9 +76,6 @@ class Channel(_Api):
 
 
 def _explained(error: NemconError) -> NemconError:
-    """Earlier releases have no reason of their own for these refusals, and their texts no longer change."""
-    if error.detail.startswith("native: unknown key") or "Only MariaDB and MySQL take a native" in error.detail:
-        return NemconError("INVALID_REQUEST", TOO_OLD)
     if error._abort_reason == "STATEMENT_REFUSED":
         return NemconError("INVALID_REQUEST", f"A statement is refused in a shared session. {error.detail}")
     return error

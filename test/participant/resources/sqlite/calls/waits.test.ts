@@ -1,7 +1,6 @@
 /** Who waits for whom, as the resource answers it. A transaction's number is its start time. */
 
 import { describe, expect, test } from "vitest";
-import { RUNS_ONCE } from "../../../../../runtime/values/index.ts";
 import { describeAnswer, id, redoOf, sql, voteOf } from "../bench.ts";
 import { add, callOf, keyed, openIn, openShop, prepare, read, SHOP, work } from "./shop.ts";
 
@@ -64,39 +63,6 @@ test("a key in use is told apart from a lock of nemcon's own tables", () => {
   work(bench, 1, lease, { heading: keyed("a", "") });
   expect(voteOf(work(bench, 2, lease))).toBe("CONFLICT");
   expect(voteOf(work(bench, 3, read(1), { heading: keyed("a", "") }))).toBe("KEY_IN_PROGRESS");
-});
-
-describe("a transaction that nobody can run again", () => {
-  const once = (row: number) => sql(`${RUNS_ONCE} UPDATE stock SET n = n + 1 WHERE id = ${row}`);
-
-  test("is waited for by older ones, also after further calls", () => {
-    const bench = openShop();
-    work(bench, 5, once(1));
-    work(bench, 5, read(2));
-    expect(work(bench, 4, add(1), WAITS)).toEqual({ kind: "blocked", by: [id(5)], isBrief: false });
-  });
-
-  test("gives way in a cycle of waits, which the call that closes it reports", () => {
-    const bench = openShop();
-    work(bench, 3, add(3));
-    work(bench, 4, add(2));
-    work(bench, 5, once(1));
-    const waits = [work(bench, 3, add(1), WAITS), work(bench, 4, add(3), WAITS)];
-    expect([waits.map(voteOf), bench.resource.hasReleased()]).toEqual([["blocked", "blocked"], false]);
-    expect([voteOf(work(bench, 5, add(2), WAITS)), bench.resource.hasReleased()]).toEqual(["blocked", true]);
-    expect([voteOf(work(bench, 5, add(2), WAITS)), bench.resource.hasReleased()]).toEqual(["blocked", false]);
-    expect(voteOf(work(bench, 3, add(1), WAITS))).toBe("ok");
-    expect(voteOf(prepare(bench, 5, null))).toBe("CONFLICT");
-  });
-
-  test("does not give way for a wait that is over", () => {
-    const bench = openShop();
-    work(bench, 4, add(2));
-    work(bench, 5, once(1));
-    work(bench, 5, add(2), WAITS);
-    work(bench, 5, read(3));
-    expect(voteOf(work(bench, 4, add(1), WAITS))).toBe("blocked");
-  });
 });
 
 describe("a failure that another branch may take away is a wait", () => {
