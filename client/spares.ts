@@ -61,7 +61,7 @@ export class Spares {
   async takeOr(shape: SpareShape, begin: () => Promise<BegunAt>): Promise<BegunAt> {
     const stock = this.stockOf(shape);
     const begun = this.take(stock) ?? (await begin());
-    // A participant is down, or the coordinator is of an earlier release.
+    // A participant is down, or the coordinator is busy.
     if (begun.answer.tickets?.[0] === undefined) return begun;
     const nowMs = this.time.nowMs();
     stock.begunMs = [...stock.begunMs.filter((atMs) => atMs > nowMs - RECENT_MS), nowMs].slice(-LARGEST_BLOCK);

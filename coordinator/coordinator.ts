@@ -229,7 +229,6 @@ export class Coordinator {
       sessions,
       nowMs: () => clock.nowMs(),
       reporters: this.resources.lockReporters,
-      hidesWaits: (peer) => this.resources.isExternal(peer) && network.takes?.(peer, "lock-report") === false,
       abandon: (session, cause) => this.runner.abandon(session, cause),
     });
     const mostBranches = options.limits.participants;

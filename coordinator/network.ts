@@ -25,7 +25,6 @@ export function durableNetwork(network: CoordinatorNetwork, durability: Pick<Dur
     sendWatermark: (...message) => durability.after(() => network.sendWatermark(...message)),
     sendBranchesRequest: (...message) => durability.after(() => network.sendBranchesRequest(...message)),
     sendRetirement: (...message) => durability.after(() => network.sendRetirement(...message)),
-    takes: (to, kind) => network.takes?.(to, kind) ?? true,
     isUp: (node) => network.isUp(node),
     acceptorsChanged: () => network.acceptorsChanged(),
   };

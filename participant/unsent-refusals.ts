@@ -4,7 +4,7 @@
  * This happens after each start: a participant links with its coordinator before it learns where the acceptors are.
  */
 
-import type { MessageKind, NodeId } from "../protocols/index.ts";
+import type { NodeId } from "../protocols/index.ts";
 import type { Envelope, Network } from "../runtime/engine/index.ts";
 
 /** For each acceptor. Older votes are dropped. */
@@ -26,8 +26,8 @@ export class UnsentRefusals implements Network {
     this.network.send(to, envelopes);
   }
 
-  takes(to: NodeId, kind: MessageKind): boolean {
-    return this.network.takes?.(to, kind) !== false;
+  isLinked(to: NodeId): boolean {
+    return this.network.isLinked?.(to) !== false;
   }
 
   onUp(node: NodeId): void {

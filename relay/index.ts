@@ -27,5 +27,5 @@ export function openTarget(url: string, options: TargetOptions): Target {
 
 export { carry } from "./carry.ts";
 export { RemoteConsumer, type RelayClient } from "./remote-consumer.ts";
-export { DefaultConsumer } from "./default-consumer.ts";
+export { defaultConsumer } from "./default-consumer.ts";
 export { withoutTokens, type Access, type Answer, type Source, type Target } from "./target.ts";

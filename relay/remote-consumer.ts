@@ -128,9 +128,7 @@ export class RemoteConsumer {
       allLanes: true,
     };
     const page = await this.client.messages.read({ leftMs: REQUEST_MS, signal }, { ...this.place, ...request });
-    if (page.allLanes !== undefined) return { ...page, allLanes: page.allLanes };
-    const message = `Several requests at once need release 0.22.0 or later at the coordinators and at ${this.place.participant}.`;
-    throw new NemconError("NOT_AVAILABLE", message);
+    return page as AllLanesPage;
   }
 
   private async commit(operation: Operation): Promise<boolean> {

@@ -81,7 +81,7 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   const [
     { ConnectedClient },
     { RemoteCoordinator },
-    { carry, DefaultConsumer, openTarget, RemoteConsumer, withoutTokens },
+    { carry, defaultConsumer, openTarget, RemoteConsumer, withoutTokens },
   ] = await Promise.all([
     import("../../client/client.ts"),
     import("../../client/connection/coordinator.ts"),
@@ -92,24 +92,22 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
   const addresses = coordinator.split(",").map((address) => address.trim());
   const remotes = addresses.map((address) => new RemoteCoordinator(address));
   const client = new ConnectedClient(addresses);
-  const status = async () => {
+  const consumers = async () => {
     const asked = remotes.map(({ messages }) => messages.topics({ leftMs: STATUS_MS, signal }, at, topic));
     // If none answers, the first one's error says why.
-    return (await Promise.any(asked).catch(() => asked[0]))?.[0];
+    return (await Promise.any(asked).catch(() => asked[0]))?.[0]?.consumers.map(({ consumer }) => consumer) ?? [];
   };
   const target = openTarget(to, { source, access, isAtOnce: atOnce !== undefined });
-  const usual = new DefaultConsumer(target, { client, source, status, signal, note });
   const cut = new AbortController();
   signal.addEventListener("abort", () => setTimeout(() => cut.abort(), STOP_MS).unref());
   let carried = 0;
   try {
-    const consumer = as ?? (await usual.open());
+    const consumer = as ?? (await defaultConsumer(target, consumers, signal));
     // If the topic can't be reached, `carry` waits for it or says why.
     const remark = await new RemoteConsumer(client, source, consumer).register(signal).catch(() => null);
     if (remark !== null) note(remark.text);
     carried = await carry(client, target, { source, consumer, attempts, atOnce, signal, cut: cut.signal, note });
   } finally {
-    usual.close();
     for (const remote of remotes) remote.close();
     client.close();
     await target.close();

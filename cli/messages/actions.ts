@@ -40,7 +40,6 @@ function allTopics(shell: Shell, { coordinator, participant }: MessagesAt): Prom
     const all = new Map<string, TopicStatus>();
     for (let afterTopic = "", known = -1; all.size > known;) {
       known = all.size;
-      // Servers up to version 0.3 know no pages, and give all topics each time.
       const page = messages.topics(caller, participant, "", { pageSize: MOST, afterTopic });
       for (const each of await shell.output.waitingFor(participant, page)) {
         all.set(each.topic, each);
@@ -149,7 +148,7 @@ export async function skipMessages(
   // What is left is reserved for a worker.
   for (let after = 0; ;) {
     const batch = await readPending(shell, { coordinator, participant }, { topic, consumer, after, limit: MOST });
-    if (batch === null || batch.through <= Math.max(after, batch.after)) break;
+    if (batch.through <= Math.max(after, batch.after)) break;
     const { lane, lanes, through, messages } = batch;
     after = through;
     if (messages.length === 0) continue;
@@ -244,9 +243,7 @@ export async function printParked(
     const page = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
       messages.parked(caller, participant, topic, consumer, parked.at(-1)),
     );
-    // Servers before 0.4.0 know only the first page.
-    if (page.length === 0 || (page[0]?.position === parked[0]?.position && page[0]?.consumer === parked[0]?.consumer))
-      break;
+    if (page.length === 0) break;
     parked.push(...page);
   }
   if (output.json)
@@ -323,9 +320,7 @@ export async function settleParked(
   const known = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
     messages.parked(caller, participant, topic, consumer, { consumer, position: Math.max(0, position - 1) }),
   );
-  // Servers before 0.4.0 answer with the first thousand.
-  const isUnsure = known.length === MOST && known.every((each) => each.position < position);
-  if (!isUnsure && !known.some((each) => each.position === position))
+  if (!known.some((each) => each.position === position))
     throw new NemconError(
       "USAGE",
       `${consumer} has no parked message ${position} of ${topic}. See nemcon messages ${topic} --at ${participant} --parked.`,

@@ -1,7 +1,7 @@
 /** `nemcon messages --park`: sets a pending message aside, also while a worker keeps trying it. */
 
 import { withCoordinator } from "../../client/connection/coordinator.ts";
-import { NemconError, usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/errors/index.ts";
 import { command } from "../../runtime/text/index.ts";
 import { ALL_LANES, type ParkedOperation } from "../../runtime/values/index.ts";
 import type { TransactionOutcome } from "../../service/index.ts";
@@ -21,11 +21,6 @@ export async function parkMessage(
   const about = ["messages", topic, "--at", participant];
   const { nextPosition } = (await consumerOf(shell, place, topic, consumer)).known;
   const pending = await readPending(shell, place, { topic, consumer, after: position - 1, limit: 1 });
-  if (pending === null)
-    throw new NemconError(
-      "NOT_AVAILABLE",
-      `--park needs release 0.22.0 or later at the coordinator and at ${participant}.`,
-    );
   if (pending.messages[0]?.position !== position) {
     const next = nextPosition === 0 ? "No message waits for it." : `Its next message is ${nextPosition}.`;
     throw usage(

@@ -34,17 +34,14 @@ export async function consumerOf(
   return { status, known };
 }
 
-/** A consumer's pending messages, also those that a worker has reserved. @returns null: a server is older than 0.22.0 */
-export async function readPending(
+/** A consumer's pending messages, also those that a worker has reserved. */
+export function readPending(
   shell: Shell,
   { coordinator, participant }: MessagesAt,
   { consumer, ...wanted }: Pick<MessagesRequest, "topic" | "consumer" | "after" | "limit">,
-): Promise<MessageBatch | null> {
+): Promise<MessageBatch> {
   const request = { ...requestOf({ participant, ...wanted, waitMs: 0 }), consumer, allLanes: true };
-  const batch = await withCoordinator(shell.signal, coordinator, ({ messages }, caller) =>
-    messages.read(caller, request),
-  );
-  return batch.allLanes === undefined ? null : batch;
+  return withCoordinator(shell.signal, coordinator, ({ messages }, caller) => messages.read(caller, request));
 }
 
 export function requestOf(

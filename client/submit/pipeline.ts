@@ -107,7 +107,7 @@ export class Pipeline {
       if (submission === null) break;
       if (submission.id === null) {
         const supplied = stream.ids.take();
-        if (supplied === null) return this.replaceIfDry(stream);
+        if (supplied === null) return;
         submission.reusableId = supplied;
         submission.id = textOf(supplied, submission.work.protocol);
       }
@@ -120,17 +120,6 @@ export class Pipeline {
       const request = { transaction, protocol, timeoutMs, ageMs, key, answerWhen, branches };
       stream.send({ tag, request, traceContext: submission.deadline.traceContext }, sizeBytes);
     }
-  }
-
-  /**
-   * Replaces a stream that has no id left and awaits no answer. A coordinator sends more ids before it answers the
-   * submit with the last one, but releases up to 0.22.1 stop once 512 ids of a stream have begun no transaction.
-   */
-  private replaceIfDry(stream: SubmitStream): void {
-    if (!stream.greeted || this.sent.size > 0) return;
-    this.stream = null;
-    stream.end();
-    this.openStream();
   }
 
   /** The next submission to send. It stays in its queue. */

@@ -5,9 +5,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { services } from "../../runtime/grpc/index.ts";
 import { PACKING } from "../../runtime/values/index.ts";
 import {
-  asPlainMessage,
   packSubmits,
-  plainAnswerFrom,
   unpackAnswers,
   type Method,
   type TaggedAnswer,
@@ -46,8 +44,6 @@ export class SubmitStream {
   private bytes = 0;
   private scheduled = false;
   private over = false;
-  private skipsNotes = false;
-  private takesTracestate = false;
   private readonly events: StreamEvents;
 
   constructor(connected: Connected, events: StreamEvents) {
@@ -81,11 +77,6 @@ export class SubmitStream {
    * @param sizeBytes approximate size of the request in the message
    */
   send(submit: TaggedSubmit, sizeBytes: number): void {
-    const plain = this.skipsNotes ? null : asPlainMessage(submit);
-    if (plain !== null) {
-      this.flush();
-      return this.write(plain);
-    }
     if (this.submits.length === MESSAGE_SUBMITS || this.bytes + sizeBytes > MESSAGE_BYTES) this.flush();
     this.submits.push(submit);
     this.bytes += sizeBytes;
@@ -98,22 +89,19 @@ export class SubmitStream {
   }
 
   /** @throws NemconError VERSION_MISMATCH; UnreadableBytes */
-  private receive({ ids, packedAnswers, answers }: SubmitMethod["answer"]): void {
-    if (packedAnswers.length > 0 || answers.length > 0) {
-      const all = answers.length > 0 ? answers.map(plainAnswerFrom) : unpackAnswers(packedAnswers);
-      for (const answer of all) this.events.onAnswer(answer);
+  private receive({ ids, packedAnswers }: SubmitMethod["answer"]): void {
+    if (packedAnswers.length > 0) {
+      for (const answer of unpackAnswers(packedAnswers)) this.events.onAnswer(answer);
       this.events.onAnswered();
     }
     if (!ids) return;
     if (ids.packing !== PACKING)
       throw new NemconError(
         "VERSION_MISMATCH",
-        `This library packs requests by version ${PACKING}, and the coordinator ${ids.packing === 0 ? "runs release 55c67ae" : `reads version ${ids.packing}`}. Nothing was sent: upgrade ${ids.packing < PACKING ? "the servers first" : "this library"} (docs/operate/upgrading.md).`,
+        `This library packs requests by version ${PACKING}, and the coordinator reads version ${ids.packing}. Nothing was sent: upgrade ${ids.packing < PACKING ? "the servers first" : "this library"} (docs/operate/upgrading.md).`,
       );
     this.ids.add({ ...ids, first: Number(ids.first) });
     this.greeted = true;
-    this.skipsNotes = ids.skipsNotes;
-    this.takesTracestate = ids.takesTracestate;
     this.events.onRoom();
   }
 
@@ -128,7 +116,7 @@ export class SubmitStream {
     if (submits.length === 0 || this.over) return;
     this.submits = [];
     this.bytes = 0;
-    this.write({ packedSubmits: packSubmits(submits, this.takesTracestate) });
+    this.write({ packedSubmits: packSubmits(submits) });
   }
 
   private write(message: SubmitMethod["request"]): void {

@@ -10,9 +10,8 @@ import { UnreadableBytes } from "../../runtime/packing/index.ts";
 import { limits, PACKING, packResults, unpackWork } from "../../runtime/values/index.ts";
 import type { TraceContext } from "../../runtime/trace-context/index.ts";
 import {
-  outcomeMessageIn,
+  outcomeMessage,
   packAnswers,
-  refusalIn,
   submitRequest,
   unpackSubmits,
   type TaggedAnswer,
@@ -34,11 +33,9 @@ interface Submit {
   readonly tag: number;
   readonly request: Parameters<LocalTransactions["start"]>[0] | null;
   readonly traceContext?: TraceContext | undefined;
-  /** Of a submit that is a protobuf message: its field of this name. */
-  readonly packing?: number | undefined;
 }
 
-type Answer = TaggedAnswer<Uint8Array> & Pick<Submit, "packing">;
+type Answer = TaggedAnswer<Uint8Array>;
 
 const BLOCK_IDS = 1_024;
 /** The most bytes of results in a message of several answers, since gRPC clients limit the message size. */
@@ -121,13 +118,14 @@ export function serveStream(
         ...block,
         groupProtocols: [...block.groupProtocols],
         packing: PACKING,
+        // The library of 0.24.0 waits for these two.
         skipsNotes: true,
         takesTracestate: true,
       },
     });
   };
   /** Starts a submit. @returns false if it was refused for load */
-  const take = ({ tag, request, traceContext, packing }: Submit): boolean => {
+  const take = ({ tag, request, traceContext }: Submit): boolean => {
     open += 1;
     const sequence = ids.spend(request?.transaction ?? "");
     const reply = (told: Answer["answer"], sizeBytes: number): void => {
@@ -135,7 +133,7 @@ export function serveStream(
         if (told instanceof NemconError || told.kind === "unknown") ids.keepForReuse(sequence);
         else ids.finish(sequence);
       }
-      answer({ tag, answer: told, packing }, sizeBytes);
+      answer({ tag, answer: told }, sizeBytes);
     };
     try {
       if (request === null) throw new NemconError("INVALID_REQUEST", "The message has no submit.");
@@ -152,7 +150,7 @@ export function serveStream(
       return true;
     } catch (thrown) {
       const error = NemconError.from(thrown);
-      reply(refusalIn(packing, request?.transaction ?? null, error), ANSWER_BYTES);
+      reply(error, ANSWER_BYTES);
       if (error.reason !== "OVERLOADED") return true;
       pace.refused();
       return false;
@@ -212,10 +210,7 @@ async function passOn(
 /** @returns an error if they are too many, or packed and can't be read */
 function submitsIn({ submits, packedSubmits }: Request): readonly Submit[] | NemconError {
   if (packedSubmits.length === 0)
-    return (
-      tooMany(submits) ??
-      submits.map(({ tag, submit }) => ({ tag, request: submit && submitRequest(submit), packing: submit?.packing }))
-    );
+    return tooMany(submits) ?? submits.map(({ tag, submit }) => ({ tag, request: submit && submitRequest(submit) }));
   try {
     const all = unpackSubmits(packedSubmits);
     return tooMany(all) ?? all;
@@ -235,8 +230,8 @@ function tooMany({ length }: readonly unknown[]): NemconError | null {
   );
 }
 
-function answerMessage({ tag, answer, packing = 0 }: Answer): proto.TaggedAnswer {
-  if (!(answer instanceof NemconError)) return { tag, outcome: outcomeMessageIn(packing, unpacked(answer)) };
+function answerMessage({ tag, answer }: Answer): proto.TaggedAnswer {
+  if (!(answer instanceof NemconError)) return { tag, outcome: outcomeMessage(unpacked(answer)) };
   const { code, reason, message, retryAfterMs } = answer;
   return { tag, refusal: { code, reason, message, retryAfterMs: retryAfterMs ?? 0 } };
 }

@@ -53,12 +53,11 @@ export class ConvoyNotices {
 
   /** @param group the name in the members' ids @returns those to be told; null: the members have to run alone */
   acceptorsOf(group: string): readonly NodeId[] | null {
-    const { groups, network, mayAccept } = this.options;
+    const { groups, mayAccept } = this.options;
     // The convoy's id is new, so only the newest group can decide it.
     const newest = groups.name === group ? groups.all()[0] : undefined;
-    const isFit = (node: NodeId): boolean => mayAccept(node) && network.takes?.(node, "convoy-notice") !== false;
-    const first = newest === undefined ? null : firstAcceptors(newest, isFit);
-    return first?.every(isFit) === true ? first : null;
+    const first = newest === undefined ? null : firstAcceptors(newest, mayAccept);
+    return first?.every(mayAccept) === true ? first : null;
   }
 
   /** @param onEnd called once: all acceptors have noted all members, or the time is over */

@@ -18,8 +18,6 @@ export interface DeadlocksOptions {
   readonly node: NodeId;
   readonly sessions: Pick<Sessions, "get">;
   readonly nowMs: () => number;
-  /** Whether a participant is of an earlier release, in whose database server a service may wait without a report. */
-  readonly hidesWaits: (participant: NodeId) => boolean;
   /** The participants that have sent a report. SQLite and applications never do, and there only work can wait. */
   readonly reporters: Set<NodeId>;
   readonly abandon: (session: Session, cause: Cause) => void;
@@ -86,16 +84,13 @@ export class Deadlocks {
 
   /** Whether it may wait for a transaction whose own waits this coordinator does not hear of. */
   private waitsOutOfSight(session: Session): boolean {
-    const { node, hidesWaits, reporters } = this.options;
+    const { node, reporters } = this.options;
     const isForeign = (id: TransactionId): boolean => parseTransactionId(id)?.coordinator !== node;
     if (this.reportsOf(session).some(({ waitsFor, waitsForSubmit }) => waitsForSubmit || waitsFor.some(isForeign)))
       return true;
     return session.branches
       .entries()
-      .some(
-        ([participant, { waiting }]) =>
-          hidesWaits(participant) || (!reporters.has(participant) && this.isUnanswered(waiting[0])),
-      );
+      .some(([participant, { waiting }]) => !reporters.has(participant) && this.isUnanswered(waiting[0]));
   }
 
   private isUnanswered(work: object | undefined): boolean {

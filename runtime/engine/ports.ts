@@ -6,7 +6,6 @@ import type {
   IgnoredMessage,
   LogRecord,
   Message,
-  MessageKind,
   NodeId,
   ProtocolName,
   ResourceRequest,
@@ -152,8 +151,8 @@ export interface Envelope {
 export interface Network {
   /** Sends all messages of a turn for a peer as one frame. Never blocks or throws; what can't be sent is lost. */
   send(to: NodeId, envelopes: readonly Envelope[]): void;
-  /** false: the peer has no link, or its release does not know such messages. Absent: all peers know them. */
-  takes?(to: NodeId, kind: MessageKind): boolean;
+  /** Absent: every peer counts as linked. */
+  isLinked?(to: NodeId): boolean;
 }
 
 export interface ResourceCall {
@@ -182,7 +181,7 @@ export type ResourceAnswer = ResourceResult | Blocked | Later;
 
 /** The way from a resource to the coordinators of its branches (protocols §A.22). */
 export interface ConflictReports {
-  /** false: the coordinator has no link, or is of an earlier release, and `send` does nothing. */
+  /** false: the coordinator has no link, and `send` does nothing. */
   reaches(transaction: TransactionId): boolean;
   send(transaction: TransactionId, message: ConflictMessage): void;
 }

@@ -24,7 +24,6 @@
  */
 
 import {
-  type AbortReason,
   BALLOT_ZERO,
   type Ballot,
   type BranchToken,
@@ -49,25 +48,8 @@ import { FrameReader, FrameWriter, type LastRead, numbered, UnreadableBytes } fr
 import { packTraceContext, unpackTraceContext, type TraceContext } from "../trace-context/index.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 
-/**
- * The layouts that this version reads and writes, best first. 2 adds the reason NOT_JOINED, 3 the call "operator" and
- * `tracestate`, 4 and 5 the messages below.
- */
-export const frameVersions: readonly number[] = [5, 4, 3, 2, 1];
-
-const firstVersions: Readonly<Partial<Record<MessageKind, number>>> = {
-  applied: 4,
-  "convoy-notice": 4,
-  "convoy-noted": 4,
-  "convoy-promise": 4,
-  conflict: 5,
-  "lock-report": 5,
-};
-
-/** Whether frames of this version have such messages. Others are left out, as if they were lost. */
-export function hasKind(version: number, kind: MessageKind): boolean {
-  return version >= 5 || version >= (firstVersions[kind] ?? 0);
-}
+/** The layouts that this version reads and writes, best first. */
+export const frameVersions: readonly number[] = [5];
 
 /** Limits of a frame: when one is reached, the next item starts a new frame, so that the receiver accepts each one. */
 export const frameBytes = 4 * 1024 * 1024;
@@ -168,7 +150,6 @@ const methods = numbered<CallMethod>({
 // One writer serves all frames of the process, since a turn is synchronous.
 const out = new FrameWriter(64 * 1024);
 let lastBegan = 0;
-let frameVersion = 1;
 
 function begin(): void {
   out.clear();
@@ -176,13 +157,11 @@ function begin(): void {
 }
 
 /** Encodes messages as one frame, or as several if they exceed its limits. */
-export function encodeEnvelopes(envelopes: readonly Envelope[], version = Math.max(...frameVersions)): Buffer[] {
-  frameVersion = version;
+export function encodeEnvelopes(envelopes: readonly Envelope[]): Buffer[] {
   const frames: Buffer[] = [];
   let items = 0;
   begin();
   for (const envelope of envelopes) {
-    if (!hasKind(version, envelope.body.kind)) continue;
     if (out.sizeBytes >= frameBytes || items === frameItems) {
       frames.push(out.take());
       items = 0;
@@ -223,10 +202,6 @@ function isEnvelope(tag: number): boolean {
   return tag < tags.watermark || tag >= timed;
 }
 
-function codeOf(reason: AbortReason): number {
-  return reasonNumbers.code[reason === "NOT_JOINED" && frameVersion === 1 ? "VOTED_NO" : reason];
-}
-
 function writeBegan(began: number): void {
   const more = began - lastBegan;
   lastBegan = began;
@@ -235,7 +210,7 @@ function writeBegan(began: number): void {
 
 function writeEnvelope({ transaction, protocol, body, timeoutMs, stamp, began, traceContext }: Envelope): void {
   if (stamp !== undefined) out.byte(tags.stamp).varint(stamp);
-  if (traceContext !== undefined) out.byte(tags.span).bytes(packTraceContext(traceContext, frameVersion >= 3));
+  if (traceContext !== undefined) out.byte(tags.span).bytes(packTraceContext(traceContext));
   if (began !== undefined) writeBegan(began);
   out.byte(timeoutMs === undefined ? tags[body.kind] : tags[body.kind] + timed);
   out.id(transaction);
@@ -275,7 +250,7 @@ function writeBody(body: Message): void {
       return;
     case "work-failed":
       writeToken(body.token);
-      out.varint(body.item).byte(codeOf(body.reason)).text(body.detail);
+      out.varint(body.item).byte(reasonNumbers.code[body.reason]).text(body.detail);
       out.flag(body.usable);
       return;
     case "prepare":
@@ -287,7 +262,7 @@ function writeBody(body: Message): void {
       return;
     case "vote":
       out.byte(votes.code[body.vote]);
-      if (body.vote === "no") out.byte(codeOf(body.reason)).text(body.detail);
+      if (body.vote === "no") out.byte(reasonNumbers.code[body.reason]).text(body.detail);
       else out.bytes(body.result);
       return;
     case "decision":
@@ -305,7 +280,7 @@ function writeBody(body: Message): void {
       return;
     case "one-phase-result":
       out.byte(outcomes.code[body.outcome]);
-      if (body.outcome === "aborted") out.byte(codeOf(body.reason)).text(body.detail);
+      if (body.outcome === "aborted") out.byte(reasonNumbers.code[body.reason]).text(body.detail);
       else if (body.outcome === "unknown") out.text(body.report);
       else out.bytes(body.result);
       return;
@@ -436,7 +411,7 @@ function writeWord({ participant, result, reason, detail }: VoteDetail): void {
   out.nodeName(participant);
   out.bytes(result);
   out.flag(reason !== null);
-  if (reason !== null) out.byte(codeOf(reason));
+  if (reason !== null) out.byte(reasonNumbers.code[reason]);
   out.text(detail);
 }
 

@@ -3,7 +3,6 @@
 export { resultOfCall } from "./calls.ts";
 export { decodeFrame, encodeEnvelopes } from "./codec.ts";
 export { connectLink } from "./connect.ts";
-export { earlierLinks } from "./earlier-links.ts";
 export {
   checkHello,
   refusal,

@@ -11,7 +11,7 @@ export type CallMethod =
   | "free-messages"
   | "list-topics"
   | "list-parked"
-  /** A method for operators, at a node of any role (runtime/operator/calls.ts). Since frame version 3. */
+  /** A method for operators, at a node of any role (runtime/operator/calls.ts). */
   | "operator";
 
 /** A request that a coordinator relays to a participant that clients can't reach. The payload is the API's request. */

@@ -1,12 +1,12 @@
 /** The links of a node to its peers: the engine's network, and the calls and control messages between nodes. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { MessageKind, NodeId } from "../../protocols/index.ts";
+import type { NodeId } from "../../protocols/index.ts";
 import { seenOf, type Envelope, type Network, type PeerRole } from "../engine/index.ts";
 import { NemconError, shorten } from "../errors/index.ts";
 import { accept } from "./accept.ts";
 import { Calls } from "./calls.ts";
-import { hasKind, type DecodedFrame } from "./codec.ts";
+import type { DecodedFrame } from "./codec.ts";
 import { Dialer } from "./dial.ts";
 import { levelOf, refusal, type PeerIdentity, type HandshakeRefusal, type Trust } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
@@ -119,12 +119,6 @@ export class Links implements Network {
     this.sessionOf(to)?.send(envelopes);
   }
 
-  /** Whether a peer has a link, and its release reads messages of this kind. */
-  takes(to: NodeId, kind: MessageKind): boolean {
-    const session = this.sessionOf(to);
-    return session !== null && hasKind(session.version, kind);
-  }
-
   /** Sends a control message in a frame of its own. Returns false if it was lost or dropped. */
   sendControl(to: NodeId, item: ControlMessage): boolean {
     return this.sessionOf(to)?.sendControl(item) ?? false;
@@ -141,12 +135,6 @@ export class Links implements Network {
   async call(to: NodeId, method: CallMethod, payload: Uint8Array, timeoutMs: number, client = ""): Promise<Uint8Array> {
     const session = this.sessionOf(to);
     if (session === null) throw unreachable(to);
-    // An earlier release would end the link.
-    if (method === "operator" && session.version < 3)
-      throw new NemconError(
-        "NOT_AVAILABLE",
-        `${to} runs ${session.peer.software}, which does not support this request. Upgrade it.`,
-      );
     return this.calls.start(to, timeoutMs, (id) =>
       session.sendControl({ kind: "call", id, method, timeoutMs, client, payload }),
     );

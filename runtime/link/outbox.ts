@@ -105,7 +105,6 @@ class FrameQueue {
 export class Outbox {
   private readonly ports: OutboxPorts;
   private readonly bounds: OutboxBounds;
-  private readonly version: number;
   private readonly urgent = new FrameQueue();
   private readonly ordinary = new FrameQueue();
   private readonly gathered: Envelope[] = [];
@@ -115,9 +114,7 @@ export class Outbox {
   /** The number of messages dropped so far. */
   shed = 0;
 
-  /** @param version of frames, as agreed with the peer */
-  constructor(ports: OutboxPorts, bounds: OutboxBounds, version: number) {
-    this.version = version;
+  constructor(ports: OutboxPorts, bounds: OutboxBounds) {
     this.ports = ports;
     this.bounds = bounds;
   }
@@ -145,14 +142,14 @@ export class Outbox {
   private sendNow(envelopes: readonly Envelope[]): void {
     if (this.closed) return;
     if (this.flows) {
-      for (const frame of encodeEnvelopes(envelopes, this.version)) this.write(frame);
+      for (const frame of encodeEnvelopes(envelopes)) this.write(frame);
       return;
     }
     const finishing = envelopes.filter(({ body }) => !mayDrop[body.kind]);
     const beginning = envelopes.filter(({ body }) => mayDrop[body.kind]);
     if (this.full) this.shed += beginning.length;
-    else for (const frame of encodeEnvelopes(beginning, this.version)) this.ordinary.push(frame);
-    for (const frame of encodeEnvelopes(finishing, this.version)) this.urgent.push(frame);
+    else for (const frame of encodeEnvelopes(beginning)) this.ordinary.push(frame);
+    for (const frame of encodeEnvelopes(finishing)) this.urgent.push(frame);
     if (this.urgent.bytes > this.bounds.urgentBytes) this.ports.overflow();
   }
 

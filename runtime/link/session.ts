@@ -56,17 +56,11 @@ export class PeerSession {
         overflow: () => this.end(refusal("OVERLOADED", `${this.peer.node} reads its messages too slowly.`)),
       },
       options.bounds,
-      version,
     );
   }
 
   get queuedBytes(): number {
     return this.outbox.queuedBytes;
-  }
-
-  /** The version of frames that both sides read. */
-  get version(): number {
-    return this.options.version;
   }
 
   get over(): boolean {

@@ -3,7 +3,7 @@
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import type * as proto from "../../proto/gen/index.ts";
-import { isHttp2, ONLY_GRPC } from "./earlier-links.ts";
+import { isHttp2, ONLY_GRPC } from "./http2-peer.ts";
 import { refusal, type HandshakeRefusal } from "./handshake.ts";
 import { InProcessEnd } from "./in-process.ts";
 import { linkMessageBytes } from "../grpc/index.ts";

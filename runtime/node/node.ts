@@ -341,7 +341,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         },
         network: <More extends object>(more: More) => {
           const send = (to: string, envelopes: readonly Envelope[]): void => linksNow().send(to, envelopes);
-          const network: Network & More = { ...more, send, takes: (to, kind) => linksNow().takes(to, kind) };
+          const network: Network & More = { ...more, send, isLinked: (to) => linksNow().isUp(to) };
           const traced = tracing?.tracer.network(network) ?? network;
           return spans?.network(traced) ?? traced;
         },

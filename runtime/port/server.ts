@@ -24,7 +24,6 @@ import {
   type Authorize,
   type ServedService,
 } from "../grpc/index.ts";
-import { earlierLinks } from "../link/index.ts";
 import {
   defaultKeepalive,
   checkListen,
@@ -122,7 +121,7 @@ export async function serve(options: GrpcServerOptions): Promise<RunningServer> 
     "grpc.max_concurrent_streams": CALLS_AT_ONCE,
   };
   const interceptors = [refuseTooLarge(limits.messageBytes), endless.interceptor];
-  const server = grpcServer([...options.services, earlierLinks], {
+  const server = grpcServer(options.services, {
     ...settings,
     interceptors: checks === null ? interceptors : [checks.interceptor, ...interceptors],
   });

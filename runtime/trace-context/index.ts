@@ -57,9 +57,9 @@ export function setTraceContext(
 const PARENT_BYTES = 25;
 
 /** @param takesState false: the reader is of a release that refuses more than the bytes of `traceparent` */
-export function packTraceContext({ traceparent, tracestate }: TraceContext, takesState: boolean): Uint8Array {
+export function packTraceContext({ traceparent, tracestate }: TraceContext): Uint8Array {
   const parent = Buffer.from(traceparent.slice(3).replaceAll("-", ""), "hex");
-  return takesState && tracestate !== undefined ? Buffer.concat([parent, Buffer.from(tracestate, "latin1")]) : parent;
+  return tracestate === undefined ? parent : Buffer.concat([parent, Buffer.from(tracestate, "latin1")]);
 }
 
 /** @throws UnreadableBytes */

@@ -54,7 +54,7 @@ export interface MessageBatch extends ConsumerLane {
    * is one past the others.
    */
   readonly isParked: boolean;
-  /** Only for a request with `allLanes`, and from release 0.22.0 on. `after` is then the consumer's lowest cursor. */
+  /** Only for a request with `allLanes`. `after` is then the consumer's lowest cursor. */
   readonly allLanes?: {
     /** false: the worker does not have the consumer, or has lost it. */
     readonly isReserved: boolean;

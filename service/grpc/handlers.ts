@@ -7,7 +7,6 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { askedBy, identityOf, statusOf, unary } from "../../runtime/grpc/index.ts";
 import { traceContextIn } from "../../runtime/trace-context/index.ts";
 import { asNative, answerWhenOf, type Caller, type SubmitRequest, type TransactionService } from "../index.ts";
-import { outcomeMessageIn, packedOperationsOf } from "./earlier/packing-1.ts";
 import { outcomeMessage, transactionMessage } from "./messages.ts";
 import { operationsFromProto, resultToProto, queryFromProto } from "./operations.ts";
 
@@ -63,7 +62,7 @@ export function transactionHandlers(
         return { outcome: outcome && outcomeMessage(outcome) };
       }),
       Submit: answered(async (message, call) => ({
-        outcome: outcomeMessageIn(message.packing, await service.submit(callerOf(call), submitRequest(message))),
+        outcome: outcomeMessage(await service.submit(callerOf(call), submitRequest(message))),
       })),
       GetTransaction: answered(async ({ transaction }, call) => ({
         transaction: transactionMessage(await service.get(callerOf(call), transaction)),
@@ -129,7 +128,6 @@ export function submitRequest({
   transaction,
   branches,
   answerWhen,
-  packing,
   ...message
 }: proto.SubmitRequest__Output): SubmitRequest {
   return {
@@ -141,7 +139,7 @@ export function submitRequest({
     branches: branches.map((branch) => ({
       participant: branch.participant,
       get operations() {
-        return packedOperationsOf(branch, packing) ?? operationsFromProto(branch.operations, branch.participant);
+        return operationsFromProto(branch.operations, branch.participant);
       },
     })),
   };

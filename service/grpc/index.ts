@@ -1,7 +1,5 @@
 /** TransactionService over gRPC: client and server. */
 
-export { asPlainMessage, plainAnswerFrom } from "./earlier/notes.ts";
-export { outcomeMessageIn, refusalIn } from "./earlier/packing-1.ts";
 export {
   callersOf,
   submitRequest,

@@ -48,12 +48,11 @@ const TRACE_CONTEXT = 0;
 /** One writer for the whole process, since packing is synchronous. */
 const out = new FrameWriter(64 * 1024);
 
-/** @param takesTracestate as the coordinator has announced it with its ids */
-export function packSubmits(submits: readonly TaggedSubmit[], takesTracestate = false): Buffer {
+export function packSubmits(submits: readonly TaggedSubmit[]): Buffer {
   out.clear();
   for (const { tag, request, traceContext } of submits) {
     const { transaction, protocol, timeoutMs, ageMs, key, answerWhen, branches } = request;
-    if (traceContext !== undefined) out.varint(TRACE_CONTEXT).bytes(packTraceContext(traceContext, takesTracestate));
+    if (traceContext !== undefined) out.varint(TRACE_CONTEXT).bytes(packTraceContext(traceContext));
     out
       .varint(tag)
       .id(transaction ?? "")

@@ -46,13 +46,8 @@ export interface Connection {
 
 const { coordinator, participant } = services;
 
-/** @throws NemconError NOT_AVAILABLE if an earlier release has answered, which takes the request for a wait for the lock */
 export function holdingFromProto({ lease }: proto.AwaitLockResponse__Output): LockHolding {
-  if (!lease)
-    throw new NemconError(
-      "NOT_AVAILABLE",
-      "Looking up a lock's holder needs 0.7.0 or later: upgrade the coordinator and the participant.",
-    );
+  if (!lease) throw new NemconError("NOT_AVAILABLE", "The answer names no holder of the lock.");
   return { lock: lease.lock, holder: lease.holder, token: Number(lease.token), leftMs: Number(lease.leftMs) };
 }
 
@@ -84,19 +79,6 @@ export class RemoteTransactions implements TransactionService {
       shared: [...(request.shared ?? [])],
     };
     const { began, used, ...begun } = await this.connection.call(coordinator.Begin, message, caller);
-    // Such a coordinator skips the fields that it does not know, an idempotency key among them.
-    if (used === null && Number(began) === 0)
-      throw new NemconError(
-        "VERSION_MISMATCH",
-        "The coordinator runs release 55c67ae, which this library can't use. Nothing was done: upgrade the servers first (docs/operate/upgrading.md).",
-      );
-    if (used === null && begun.keyAt !== (request.keyAt ?? "")) {
-      await this.abort(caller, begun.transaction).catch(() => undefined);
-      throw new NemconError(
-        "VERSION_MISMATCH",
-        "The coordinator does not know keyAt. Nothing was done: upgrade the coordinators first (docs/operate/upgrading.md).",
-      );
-    }
     return { ...begun, began: Number(began), used: used && outcomeFrom(used) };
   }
 

@@ -42,8 +42,8 @@ test.each([
 
 test("a packed trace context has 25 bytes and its tracestate, and other bytes are refused", () => {
   const context = { traceparent, tracestate: "rojo=1" };
-  expect(unpackTraceContext(packTraceContext(context, true))).toEqual(context);
-  const bytes = packTraceContext(context, false);
+  expect(unpackTraceContext(packTraceContext(context))).toEqual(context);
+  const bytes = packTraceContext({ traceparent });
   expect(bytes).toHaveLength(25);
   expect(unpackTraceContext(bytes)).toEqual({ traceparent });
   for (const wrong of [bytes.subarray(1), Buffer.concat([bytes, new Uint8Array(513)]), new Uint8Array(25)])

@@ -128,8 +128,7 @@ test("packed submits are read as they were written", () => {
       },
     })),
   ];
-  expect(packSubmits(submits, false).includes("rojo")).toBe(false);
-  const bytes = packSubmits(submits, true);
+  const bytes = packSubmits(submits);
   expect(unpackSubmits(bytes)).toEqual(submits);
   expect(() => unpackSubmits(bytes.subarray(0, -1))).toThrow(UnreadableBytes);
 });

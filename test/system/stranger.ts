@@ -23,7 +23,7 @@ export class Stranger {
       log: "00000000-0000-4000-8000-000000000000",
       starts: [{ incarnation: 1, boot: 1, sequence: 0 }],
       sequence: 0,
-      versions: [1],
+      versions: [5],
       software: "by hand",
       address: "",
       ...hello,
@@ -68,12 +68,12 @@ export class Stranger {
   }
 
   /** A frame of any bytes. */
-  frame(rows: Uint8Array, version = 1, heard: readonly JournalPosition[] = []): void {
+  frame(rows: Uint8Array, version = 5, heard: readonly JournalPosition[] = []): void {
     void this.socket.then((socket) => socket.writeFrame({ version, sequence: 0, latestBegin: 0, heard, rows }));
   }
 
   say(envelopes: readonly Envelope[], heard: readonly JournalPosition[] = []): void {
-    for (const frame of encodeEnvelopes(envelopes)) this.frame(frame, 1, heard);
+    for (const frame of encodeEnvelopes(envelopes)) this.frame(frame, 5, heard);
   }
 
   /** The next message of a kind. */

@@ -30,8 +30,7 @@ test.each<[string, (stage: Stage) => unknown, string[]]>([
   ["the first F+1 acceptors", () => undefined, ["A1", "A2"]],
   ["another in place of one without a link", (stage) => stage.unlink("A1"), ["A2", "A3"]],
   ["another in place of one that is full", (stage) => stage.coordinator.onDiskSpace("A1", FULL_DISK), ["A2", "A3"]],
-  ["another in place of one too old for notices", (stage) => stage.outdated.add("A2"), ["A1", "A3"]],
-  ["none if fewer than F+1 can note", (stage) => stage.outdated.add("A2").add("A3"), []],
+  ["none if fewer than F+1 can note", (stage) => ["A2", "A3"].map((node) => stage.unlink(node)), []],
   [
     "none if the members' group is not the newest",
     (stage) => stage.coordinator.reconfigure(WITH_ACCEPTORS.acceptors.slice(0, 1), "fewer"),

@@ -50,8 +50,6 @@ export class ScriptedCluster {
   readonly endedSpans: { id: TransactionId; outcome: string; reason: AbortReason | undefined }[] = [];
   /** The network and the tracer throw this, as a defect within a request would. */
   defect: Error | null = null;
-  /** The nodes of an earlier release, which know neither convoy notices nor lock reports. */
-  readonly outdated = new Set<NodeId>();
   /** How often the coordinator has asked its scheduler for a turn. */
   turnCount = 0;
   private readonly peers = new Map<NodeId, ScriptedPeer>();
@@ -215,7 +213,6 @@ export class ScriptedCluster {
       network: {
         send: (to, envelopes) => this.send(to, envelopes),
         isUp: (node) => this.linked.has(node),
-        takes: (node) => !this.outdated.has(node),
         sendWatermark: () => undefined,
         sendBranchesRequest: () => undefined,
         sendRetirement: () => undefined,

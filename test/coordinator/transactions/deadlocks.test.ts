@@ -10,12 +10,11 @@ const id = (number: number, node = "C") => transactionId(node, 2, number);
 function coordinator() {
   const stage = new Stage();
   const aborted: string[] = [];
-  for (const node of ["A", "B", "old", "sqlite"]) {
+  for (const node of ["A", "B", "sqlite"]) {
     stage.admit(node).neverWorks();
     stage.link(node);
   }
-  stage.outdated.add("old");
-  stage.reportServers(["A", "B", "old"]);
+  stage.reportServers(["A", "B"]);
   const work = (number: number, at: string) =>
     stage.sessions.work(stage.sessions.get(id(number))!, at, WORK, VOTE_MS, (worked) => {
       // The detail of an abort begins with the participant that has caused it.
@@ -88,12 +87,6 @@ test.each([{ waitsForSubmit: true }, { waitsFor: [id(4), id(1, "other")] }])(
     expect(report("B", 2, { waitsFor: [id(3)] })).toEqual(["2 CONFLICT at A"]);
   },
 );
-
-test("a transaction with a branch at an earlier release's database server gives way at once", () => {
-  const { work, block } = coordinator();
-  work(2, "old");
-  expect(block()).toEqual(["2 CONFLICT at A"]);
-});
 
 test("work at a participant that never reports may be waiting once it has had no answer for a while", async () => {
   const { work, block, stage } = coordinator();

@@ -6,7 +6,6 @@ import { grpcDial } from "../../../client/connection/connection.ts";
 import { Connected } from "../../../client/connection/endpoint.ts";
 import type { SubmitOptions, Transaction } from "../../../client/index.ts";
 import { systemTime } from "../../../client/time.ts";
-import { Ids } from "../../../coordinator/ids/ids.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { Cluster } from "./cluster.ts";
 
@@ -59,17 +58,6 @@ describe("transaction ids", () => {
     const outcomes = await Promise.all([submitTen(), opened.promise.then(submitTen)]);
     expect(outcomes.flat().map(({ kind }) => kind)).toEqual(Array(20).fill("committed"));
     expect(streams).toHaveBeenCalledTimes(1);
-  });
-
-  test("come on a new stream if a coordinator has stopped giving them, as earlier releases do", async () => {
-    const openBlock = giveBlocksOf(4);
-    vi.spyOn(Ids.prototype, "unspentIn").mockReturnValue(4);
-    const retire = vi.spyOn(cluster.coordinator.coordinator, "retire");
-    const client = connect();
-    const outcomes = await Promise.all(Array.from({ length: 10 }, () => client.submit({ branches })));
-    expect(outcomes.map(({ kind }) => kind)).toEqual(Array(10).fill("committed"));
-    expect(openBlock).toHaveBeenCalledTimes(3);
-    await expect.poll(() => retire.mock.calls.length).toBeGreaterThanOrEqual(2);
   });
 
   test.each([

@@ -2,8 +2,7 @@
 
 import { expect, test } from "vitest";
 import { World } from "../../../lab/simulate/world/world.ts";
-import type { MessageKind, ProtocolName } from "../../../protocols/index.ts";
-import { hasKind } from "../../../runtime/link/codec.ts";
+import type { ProtocolName } from "../../../protocols/index.ts";
 
 /** @returns a cluster at rest, and from then on P1's writes, commits, APPLIEDs and ACKs */
 async function started(protocol: ProtocolName = "2pc") {
@@ -62,10 +61,10 @@ test("an outcome row goes with the next forced write, and a later one still wait
   expect(events).toEqual(["forces closed", "ack"]);
 });
 
-test("for a coordinator of an earlier release, which waits for the ACK, the outcome row does not wait", async () => {
+test("while the coordinator has no link, the outcome row does not wait", async () => {
   const { world, events, transfer } = await started();
   const { network } = world.participant("P1").engine["options"];
-  Object.assign(network, { takes: (_to: string, kind: MessageKind) => hasKind(3, kind) });
+  Object.assign(network, { isLinked: () => false });
   transfer("x");
   await world.run(200, () => events.includes("the database commits"));
   await world.run(10);

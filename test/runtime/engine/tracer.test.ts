@@ -24,7 +24,7 @@ function tracing() {
   const sent: Envelope[] = [];
   const network = tracer.network({
     send: (_to: string, envelopes: readonly Envelope[]) => void sent.push(...envelopes),
-    takes: () => false,
+    isLinked: () => false,
   });
   return { tracer, events, start, network, sent };
 }
@@ -47,7 +47,7 @@ describe("a message", () => {
     expect(events).toMatchObject([
       { lamport: 12, kind: "send", transaction: A, protocol: "2pc", to: "C", message: pending.body },
     ]);
-    expect([sent, network.takes()]).toEqual([[{ ...pending, stamp: 12 }], false]);
+    expect([sent, network.isLinked()]).toEqual([[{ ...pending, stamp: 12 }], false]);
   });
 
   test("is received later than it was sent, and later than all earlier events", () => {

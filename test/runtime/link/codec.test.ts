@@ -3,7 +3,7 @@
 import { readdirSync } from "node:fs";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { BALLOT_ZERO, transactionId } from "../../../protocols/index.ts";
+import { transactionId } from "../../../protocols/index.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { decodeFrame, encodeEnvelopes, encodeControl, frameBytes, frameItems } from "../../../runtime/link/codec.ts";
 import { FrameReader, FrameWriter, recentIdsOf, UnreadableBytes } from "../../../runtime/packing/index.ts";
@@ -177,46 +177,4 @@ describe("a turn larger than a frame may be makes several", () => {
 
 test("no envelopes make no frame", () => {
   expect(encodeEnvelopes([])).toEqual([]);
-});
-
-test("a peer of frame version 1 is told NOT_JOINED as a reason that it knows", () => {
-  const vote = (reason: "NOT_JOINED" | "VOTED_NO") =>
-    ({
-      transaction: "c.0001.00000001",
-      protocol: "2pc",
-      body: { kind: "vote", vote: "no", reason, detail: "why" },
-    }) as const;
-  expect(decodeAll(encodeEnvelopes([vote("NOT_JOINED")], 1))).toEqual([vote("VOTED_NO")]);
-  expect(decodeAll(encodeEnvelopes([vote("NOT_JOINED")], 2))).toEqual([vote("NOT_JOINED")]);
-});
-
-test.each<Envelope["body"]>([
-  { kind: "applied" },
-  { kind: "convoy-notice", convoy: "c.0001.00000002" },
-  { kind: "convoy-noted" },
-  { kind: "convoy-promise", ballot: BALLOT_ZERO, convoy: "c.0001.00000002" },
-])("peers before frame version 4 get no $kind, which they could not read, and all messages around it", (body) => {
-  const old = { transaction: "c.0001.00000001", protocol: "2pc", body: { kind: "inquire" } } as const;
-  const all = [old, { ...old, body }, old];
-  for (const version of [1, 2, 3]) expect(encodeEnvelopes(all, version)).toEqual(encodeEnvelopes([old, old], version));
-  expect(decodeAll(encodeEnvelopes(all, 4))).toEqual(all);
-});
-
-test.each<Envelope["body"]>([
-  { kind: "conflict", detail: "" },
-  { kind: "lock-report", waitsFor: [], waitsForSubmit: false, blocks: null },
-])("peers before frame version 5 get no $kind, and all messages around it", (body) => {
-  const old = { transaction: "c.0001.00000001", protocol: "2pc", body: { kind: "applied" } } as const;
-  const all = [old, { ...old, body }, old];
-  expect(decodeAll(encodeEnvelopes(all, 4))).toEqual([old, old]);
-  expect(decodeAll(encodeEnvelopes(all, 5))).toEqual(all);
-});
-
-test("peers before frame version 3 get the bytes of a trace context without its tracestate", () => {
-  const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-  const body = { kind: "decision", decision: "commit" } as const;
-  const plain = { transaction: "c.0001.00000001", protocol: "2pc", body, traceContext: { traceparent } } as const;
-  const full = { ...plain, traceContext: { traceparent, tracestate: "rojo=1" } };
-  for (const version of [1, 2]) expect(encodeEnvelopes([full], version)).toEqual(encodeEnvelopes([plain], version));
-  expect(decodeAll(encodeEnvelopes([full], 3))).toEqual([full]);
 });

@@ -29,7 +29,7 @@ const hello: proto.Hello__Output = {
     { incarnation: 3, boot: 8, sequence: "0" },
     { incarnation: 4, boot: 4_294_967_295, sequence: "1234567890100" },
   ],
-  versions: [1],
+  versions: [5],
   software: "nemcon 0.2.0",
   address: "",
   service: "",
@@ -67,6 +67,7 @@ test("a hello is read with all that it says", () => {
 test.each<[what: string, changed: Partial<proto.Hello__Output>, reason: string]>([
   ["no version in common", { versions: [6, 7] }, "VERSION_MISMATCH"],
   ["a newer version with a role that is none yet", { versions: [6], role: "king" }, "VERSION_MISMATCH"],
+  ["only versions from before 0.24.0", { versions: [4, 3, 2, 1] }, "VERSION_MISMATCH"],
   ["no version at all", { versions: [] }, "VERSION_MISMATCH"],
   ["another cluster", { cluster: "" }, "CLUSTER_MISMATCH"],
   ["our own name", { node: "c1" }, "NODE_NAME_TAKEN"],
@@ -137,10 +138,10 @@ describe("a stranger on the wire", () => {
     await Promise.all(nodes.splice(0).map((node) => node.close()));
   });
 
-  async function connect(handshakeMs = 5_000, versions = [1]): Promise<{ c: TestNode; stranger: Stranger }> {
+  async function connect(handshakeMs = 5_000): Promise<{ c: TestNode; stranger: Stranger }> {
     const c = new TestNode("c1", "coordinator", { tuning: { handshakeMs } });
     nodes.push(c);
-    const stranger = new Stranger(await c.listen(), { ...hello, versions });
+    const stranger = new Stranger(await c.listen(), hello);
     strangers.push(stranger);
     return { c, stranger };
   }
@@ -176,30 +177,7 @@ describe("a stranger on the wire", () => {
   });
 
   test.each([
-    [1, "NOT_AVAILABLE"],
-    [2, "NOT_AVAILABLE"],
-    // It is sent, and the stranger answers no call.
-    [3, "DEADLINE_EXCEEDED"],
-  ])('is sent the call "operator" only from version 3 on: with %i it ends in %s', async (version, reason) => {
-    const { c, stranger } = await connect(60_000, [version]);
-    await stranger.link();
-    await c.next("up");
-    await expect(c.links.call("p1", "operator", new Uint8Array(), 1)).rejects.toMatchObject({ reason });
-  });
-
-  test.each([
-    [3, false],
-    [4, true],
-  ])('takes "applied" only while it is linked, from version 4 on: with %i, %s', async (version, takes) => {
-    const { c, stranger } = await connect(60_000, [version]);
-    expect(c.links.takes("p1", "applied")).toBe(false);
-    await stranger.link();
-    await c.next("up");
-    expect([c.links.takes("p1", "applied"), c.links.takes("p1", "ack")]).toEqual([takes, true]);
-  });
-
-  test.each([
-    ["bytes that are no frame", { version: 1, rows: Buffer.from([63]) }],
+    ["bytes that are no frame", { version: 5, rows: Buffer.from([63]) }],
     ["a version that was not agreed", { version: 2, rows: Buffer.alloc(0) }],
   ])("that sends %s loses its session", async (_what, { version, rows }) => {
     const { c, stranger } = await connect();

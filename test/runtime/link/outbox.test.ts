@@ -23,7 +23,7 @@ function open(changed: Partial<OutboxBounds> = {}): {
     written.push([...envelopes.map(({ body }) => body.kind), ...side.map(({ kind }) => kind)].join(" "));
     waiting.push(taken);
   };
-  const box = new Outbox({ write, overflow: () => void (count += 1) }, { ...bounds, ...changed }, 2);
+  const box = new Outbox({ write, overflow: () => void (count += 1) }, { ...bounds, ...changed });
   return { box, written, take: () => waiting.shift()?.(), overflows: () => count };
 }
 

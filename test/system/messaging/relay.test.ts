@@ -6,9 +6,9 @@ import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../runtime/process/ports.ts";
-import { connect, type Client, type Operation } from "../../../client/index.ts";
+import { connect, type Client } from "../../../client/index.ts";
 import { RemoteCoordinator } from "../../../client/connection/coordinator.ts";
-import { DefaultConsumer, openTarget } from "../../../relay/index.ts";
+import { defaultConsumer, openTarget } from "../../../relay/index.ts";
 import { launch } from "../../support/launch.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { natsProgram, NatsServer } from "../../support/nats.ts";
@@ -117,76 +117,44 @@ test("a 410 ends the command, which has sent the secrets of its environment and 
   ]);
 });
 
-/** A topic of five messages, of which the consumer with the plain name has taken two. Another one keeps them all. */
-async function withPlainConsumer(topic: string) {
+function defaultNames(topic: string) {
   const remote = new RemoteCoordinator(cluster.coordinator.address);
   onTestFinished(() => remote.close());
   const { signal } = new AbortController();
   const source = { participant: "bank-a", topic };
-  const status = async () => (await remote.messages.topics({ leftMs: QUIET_MS, signal }, "bank-a", topic))[0];
-  const plain = { topic, consumer: "relay to http://127.0.0.1/in", lane: 0, lanes: 1 };
-  const run = async (...operations: Operation[]): Promise<void> => {
-    const { kind } = await client.submit({ branches: [{ participant: "bank-a", operations }] });
-    expect(kind).toBe("committed");
+  const consumers = async () => {
+    const [status] = await remote.messages.topics({ leftMs: QUIET_MS, signal }, "bank-a", topic);
+    return status?.consumers.map(({ consumer }) => consumer) ?? [];
   };
-  await send(topic, 1, 5);
-  await run(
-    { take: { ...plain, consumer: "other", after: 0, through: 0 } },
-    { take: { ...plain, after: 0, through: 2 } },
-  );
-  const open = async (url: string) => {
-    const usual = new DefaultConsumer(openTarget(url, { source }), { client, source, status, signal, note: () => {} });
-    onTestFinished(() => usual.close());
-    const tenMinutes = async (): Promise<void> => {
-      for (let looks = 0; looks < 10; looks += 1) await usual.look();
-    };
-    return { name: await usual.open(), tenMinutes };
-  };
-  const long = await Promise.all(["a", "b"].map((end) => open(`http://127.0.0.1:9/${"x".repeat(300)}${end}`)));
-  expect(long[0]?.name.length).toBeLessThanOrEqual(256);
-  expect(long[0]?.name).not.toBe(long[1]?.name);
-  const behind = (name: string) => async () =>
-    (await status())?.consumers.find(({ consumer }) => consumer === name)?.behind;
-  return { plain, run, open, behind };
+  return (url: string) => defaultConsumer(openTarget(url, { source }), consumers, signal);
 }
 
-test("addresses that differ in query or user get consumers of their own, which go on where the shared one is", async () => {
-  const { plain, open, behind } = await withPlainConsumer("tenants");
-  const urls = ["127.0.0.1/in?key=hush-a", "127.0.0.1/in?key=hush-b", "hush-c:hush@127.0.0.1/in"];
-  const names: string[] = [];
-  for (const url of urls) names.push((await open(`http://${url}`)).name);
-  expect(new Set([...names, plain.consumer]).size).toBe(4);
-  expect(names.join()).not.toContain("hush");
-  for (const name of names) await expect.poll(behind(name), { timeout: QUIET_MS }).toBe(3);
-  const again = await open("http://hush-c:another@127.0.0.1/in");
-  expect(again.name).toBe(names[2]);
-  await again.tenMinutes();
-  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBeUndefined();
+test("addresses that differ in query, user or a far end get consumers of their own", async () => {
+  const nameOf = defaultNames("tenants");
+  const long = ["a", "b"].map((end) => `127.0.0.1:9/${"x".repeat(300)}${end}`);
+  const urls = [
+    "hush-c:hush@127.0.0.1/in",
+    "127.0.0.1/in",
+    "127.0.0.1/in?key=hush-a",
+    "127.0.0.1/in?key=hush-b",
+    ...long,
+  ];
+  const names = await Promise.all(urls.map((url) => nameOf(`http://${url}`)));
+  expect(new Set(names).size).toBe(urls.length);
+  expect(names.filter((name) => name.includes("hush") || name.length > 256)).toEqual([]);
+  expect(await nameOf("http://hush-c:another@127.0.0.1/in")).toBe(names[0]);
 });
 
 test("a token in the path is in no new name, and a consumer that has one keeps its position", async () => {
-  const { plain, run, open } = await withPlainConsumer("tokens");
+  const nameOf = defaultNames("tokens");
   const at = (end: string): string => `http://127.0.0.1/in/hush0hush1hush2hush3-${end}`;
-  await run({ take: { ...plain, consumer: `relay to ${at("old")}`, after: 0, through: 1 } });
-  await expect.poll(async () => (await open(at("old"))).name).toBe(`relay to ${at("old")}`);
-  const names = [(await open(at("a"))).name, (await open(at("b"))).name];
+  await send("tokens", 1, 1);
+  const take = { topic: "tokens", consumer: `relay to ${at("old")}`, lane: 0, lanes: 1, after: 0, through: 0 };
+  await client.submit({ branches: [{ participant: "bank-a", operations: [{ take }] }] });
+  await expect.poll(() => nameOf(at("old"))).toBe(take.consumer);
+  const names = [await nameOf(at("a")), await nameOf(at("b"))];
   expect(names[0]).toMatch(/^relay to http:\/\/127.0.0.1\/in\/… #\w{12}$/);
   expect(names[0]).not.toBe(names[1]);
-});
-
-test("the consumer of a relay to the plain address is never forgotten, even while that relay is stopped", async () => {
-  const { plain, open, behind } = await withPlainConsumer("owned");
-  expect((await open("http://127.0.0.1/in")).name).toBe(plain.consumer);
-  await (await open("http://127.0.0.1/in?tenant=b")).tenMinutes();
-  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(3);
-});
-
-test("a shared consumer with parked messages stays, and keeps no others", async () => {
-  const { plain, run, open, behind } = await withPlainConsumer("parking");
-  await run({ fail: { ...plain, after: 2, position: 3, reason: "refused", attempts: 1 } });
-  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(2);
-  await (await open("http://127.0.0.1/in?tenant=b")).tenMinutes();
-  await expect.poll(behind(plain.consumer), { timeout: QUIET_MS }).toBe(0);
 });
 
 const program = natsProgram();

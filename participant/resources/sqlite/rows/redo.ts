@@ -49,10 +49,8 @@ export interface Redo extends Changes, VoteTurn {
 
 export const noChanges: Changes = { signatures: new Map(), rows: [], marks: new Map() };
 
-/** A redo has a newer version only if it needs that, so that an earlier release can finish all other branches. */
-const PLAIN_VERSION = 7;
-const FLAGGED_VERSION = 8;
-/** It has a replaced row, or the flag `mayRenumber`. */
+/** 8 has added flags, and 9 replaced rows and the flag `mayRenumber`. */
+const OLDEST_VERSION = 7;
 const VERSION = 9;
 
 /**
@@ -149,8 +147,7 @@ export function packRedo(
   rank = 0,
 ): Buffer {
   const isWidened = locks.some(({ mode, slices }) => mode === "read" && slices !== undefined);
-  const hasReplaced = changes.rows.some(({ isReplaced }) => isReplaced);
-  writeHead(vote, isWidened ? flags.widened : 0, hasReplaced);
+  writeHead(vote, isWidened ? flags.widened : 0);
   const tables = changes.signatures.size > 1 ? [...changes.signatures.keys()] : null;
   out.varint(changes.signatures.size);
   changes.signatures.forEach(writeSignature);
@@ -169,17 +166,13 @@ export function packRedo(
   return out.take();
 }
 
-function writeHead(vote: VoteTurn, more: number, hasReplaced = false): void {
+function writeHead(vote: VoteTurn, more: number): void {
   let flagged = more;
   if (vote.votedAtOnce) flagged += flags.votedAtOnce;
   if (vote.ignoresForeignKeys === true) flagged += flags.ignoresForeignKeys;
   if (vote.mayRenumber === true) flagged += flags.mayRenumber;
-  const earlier = flagged < flags.ignoresForeignKeys ? PLAIN_VERSION : FLAGGED_VERSION;
   out.clear();
-  out
-    .byte(hasReplaced || vote.mayRenumber === true ? VERSION : earlier)
-    .varint(vote.began)
-    .byte(flagged);
+  out.byte(VERSION).varint(vote.began).byte(flagged);
 }
 
 function writeSignature(signature: string, table: string): void {
@@ -196,7 +189,7 @@ export function unpackRedo(bytes: Uint8Array): Redo {
   const version = from.byte();
   if (version > VERSION)
     throw new NemconError("JOURNAL_FORMAT", newerFormatText("A prepared branch in the journal", version, VERSION));
-  if (version < PLAIN_VERSION) throw new UnreadableBytes(`redo of version ${version}, this build reads ${VERSION}`);
+  if (version < OLDEST_VERSION) throw new UnreadableBytes(`redo of version ${version}, this build reads ${VERSION}`);
   const [began, flagged] = [from.varint(), from.byte()];
   const signatures = new Map(from.list(() => [from.text(), from.text()] as const));
   const tables = [...signatures.keys()];

@@ -8,7 +8,6 @@ export interface SubmitRequest {
   'protocol'?: (string);
   'timeoutMs'?: (number);
   'branches'?: (_nemcon_v1_Branch)[];
-  'packing'?: (number);
   'ageMs'?: (number);
   'key'?: (string);
   'answerWhen'?: (string);
@@ -19,7 +18,6 @@ export interface SubmitRequest__Output {
   'protocol': (string);
   'timeoutMs': (number);
   'branches': (_nemcon_v1_Branch__Output)[];
-  'packing': (number);
   'ageMs': (number);
   'key': (string);
   'answerWhen': (string);

@@ -15,7 +15,6 @@ import {
   RESULT,
   row,
   sender,
-  sql,
   START_TIME,
   UPDATE,
   VOTE_MS,
@@ -119,26 +118,6 @@ test("a caller that has stopped waiting gets no answer to its work or its commit
   const giveUp = (waiting: Promise<unknown>) => stage.settled(waiting).then(() => null);
   expect(await stage.calls.execute(sender("ann"), { ...call, last: false, pack: packWork }, giveUp)).toBeNull();
   expect(await stage.calls.commit(sender("ann"), call, giveUp)).toBeNull();
-});
-
-test.for<[string, number, boolean | undefined, boolean | undefined, boolean]>([
-  ["a retry can do without a lock about which it says nothing", 5, true, undefined, true],
-  ["a retry gets a lock that it requires", 5, true, false, false],
-  ["a retry's statement without a lock stays as it is", 5, undefined, undefined, false],
-  ["a first attempt requires its lock", 0, true, undefined, false],
-])("%s", async ([, since, forUpdate, isLockOptional, isOptional]) => {
-  const stage = new Stage();
-  const operation = sql("SELECT", {
-    ...(forUpdate && { forUpdate }),
-    ...(isLockOptional === false && { isLockOptional }),
-  });
-  const packed: unknown[] = [];
-  const pack = (all: readonly unknown[]) => {
-    packed.push(...all);
-    return WORK;
-  };
-  await stage.work(stage.begin({ since }), operation, { pack });
-  expect(packed).toEqual([isOptional ? { ...operation, isLockOptional: true } : operation]);
 });
 
 async function read(stage: Stage, service = "a"): Promise<ReadResult[]> {

@@ -202,11 +202,7 @@ describe("a commit in an external database", () => {
   test.each([
     ["an operator has ordered it", {}, viewOf("heuristic")],
     ["its coordinator is not known", {}, viewOf("committing", { coordinator: null })],
-    [
-      "its coordinator knows no such report",
-      { network: { send: () => undefined, takes: () => false } },
-      committing.state,
-    ],
+    ["its coordinator has no link", { network: { send: () => undefined, isLinked: () => false } }, committing.state],
   ] as const)("has its result stepped at once if %s", async (_what, options, state) => {
     const { node, resource } = await awaitingCommit(options, { ...committing, state: state ?? null });
     resource.host.committed(A);

@@ -164,11 +164,6 @@ test("a table whose changes are all taken back leaves the redo", () => {
   expect([...unpackRedo(redoOf(prepare(bench, 1, null))).signatures.keys()]).toEqual(["w"]);
 });
 
-test("a replaced row needs the newest redo only in an indexed table", () => {
-  const [version] = redoOf(prepare(open(), 1, sql("DELETE FROM t WHERE id = 5", "INSERT INTO t VALUES (5, 'z', 0)")));
-  expect(version).toBe(7);
-});
-
 test.each([
   ["an update locks only its first and last values", "on", ["UPDATE t SET tag = 'x' WHERE id = 1"], []],
   [
