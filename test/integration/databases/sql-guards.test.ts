@@ -204,15 +204,6 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     expect(missing[0]).toContain("AFTER DELETE ON nemcon.ticket_guards");
   });
 
-  test("earlier functions serve on beside deferred foreign keys and immediate triggers", async () => {
-    const schema = await schemaAfter(
-      functionNamed("nemcon.join"),
-      "CREATE TABLE node (id int PRIMARY KEY, parent int REFERENCES node INITIALLY DEFERRED)",
-      "CREATE TRIGGER audit AFTER DELETE ON node EXECUTE FUNCTION nemcon.refuse_commit()",
-    );
-    expect(schema.keepsOutdated).toBe(true);
-  });
-
   test("a constraint that can't be deferred is no obstacle to a convoy", async () => {
     const { server, run } = await participant();
     await sql("CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree)");

@@ -5,7 +5,6 @@ import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { checkParticipant, configFor } from "../../../cli/doctor/database.ts";
 import { enlist } from "../../../orm/index.ts";
-import { HERE, JOIN } from "../../../participant/resources/postgres/ticket-functions.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
 import { ExternalCluster } from "./cluster.ts";
@@ -130,7 +129,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
 
     if (kind === "newest-postgres") return;
 
-    test("the functions of each version serve, and are replaced when the role may do that", async () => {
+    test("the functions of each version are replaced, and one that lets a ticket join twice gives no tickets", async () => {
       const { cluster, calls, url, sql } = await books("versions");
       const restartWith = async (version: number, ...more: string[]): Promise<void> => {
         await cluster.stop("a");
@@ -162,9 +161,11 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       const NO_CREATE = "REVOKE CREATE ON SCHEMA nemcon FROM app";
       await sql(...INVOICES);
       await restartWith(2, NO_CREATE, "ALTER FUNCTION nemcon.join OWNER TO postgres");
-      await cluster.logs("A repeated request can take effect twice");
-      expect([await calls([BALANCED], "nemcon.join"), await joinsAfterRollback()]).toEqual(["committed", true]);
-      expect(await calls([BALANCED])).toContain("does not exist");
+      await cluster.logs("a repeated request can take effect twice");
+      expect(await cluster.client.transact((tx) => tx.on("a").invite(String))).toMatchObject({
+        reason: "STATEMENT_REFUSED",
+        detail: expect.stringContaining("ALTER FUNCTION nemcon.join OWNER TO app") as string,
+      });
       await followAdvice("can take effect twice");
       expect(await joinsAfterRollback()).toBe(false);
       await sql("DROP FUNCTION nemcon.join_checked", NO_CREATE, "SELECT 1");
@@ -198,24 +199,6 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       expect(await run((last) => [UNBALANCED, last])).toBe("not balanced");
       await restartWith("-- version 99", "app");
       expect(await run((last) => [last])).toBe("of another release");
-    });
-
-    test("functions of an earlier release that can't be replaced serve on while no trigger is deferrable", async () => {
-      const { cluster, url, sql, amounts } = await books("not_upgraded");
-      await cluster.stop("a");
-      const drops = await sql(
-        "SELECT format('DROP TRIGGER %I ON %s', tgname, tgrelid::regclass) FROM pg_trigger WHERE NOT tgisinternal AND tgname !~ '^nemcon'",
-      );
-      const earlier = JOIN.replace(/-- version \d+/, "").replace(`wanted || ${HERE}, `, "");
-      await sql(...drops.flat(), earlier, "ALTER FUNCTION nemcon.join OWNER TO postgres");
-      await cluster.serve("a");
-      await cluster.logs("may not replace the functions");
-      const pool = new Pool({ connectionString: url, max: 1 });
-      onTestFinished(() => pool.end());
-      const outcome = await cluster.client.transact((tx) =>
-        tx.on("a").invite((ticket) => enlist(pool).join(ticket, () => pool.query(BALANCED))),
-      );
-      expect([outcome.kind, (await amounts()).length > 0]).toEqual(["committed", true]);
     });
 
     test("a role that one holder sets does not reach the next one's statements", async () => {
