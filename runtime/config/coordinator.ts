@@ -133,9 +133,9 @@ export const coordinatorSchema = z
       ),
     protocol,
     convoyAfter: count(0, 1024)
-      .default(4)
+      .default(0)
       .describe(
-        "When a caller has more than this many transactions in flight on the same SQL servers, they are batched into a convoy, which is prepared and committed as one transaction (docs/use/databases.md). 0 turns convoys off.",
+        "When a caller has more than this many transactions in flight on the same SQL servers, they are batched into a convoy, which is prepared and committed as one transaction, with one now() for all. Read its conditions first (docs/use/databases.md). 0 turns convoys off.",
       ),
     times,
     outcomes,

@@ -145,7 +145,7 @@ async function startServices({ processes }: Stage, urls: Urls, kind: BenchServic
 async function startCluster(stage: Stage, name: string, databases: Urls): Promise<BenchCluster | null> {
   if (name === "embedded") await stage.load.call("embed", join(stage.directory, name));
   if (name === "local" || name === "raw" || name === "embedded") return null;
-  const flags = (role: string) => (name === "single" && role === "coordinator" ? ["--convoy-after", "0"] : []);
+  const flags = (role: string) => (name !== "single" && role === "coordinator" ? ["--convoy-after", "4"] : []);
   const cluster = await BenchCluster.start(stage, { name, databases, flags, hasAcceptors: name === "paxos" });
   await cluster.reach();
   return cluster;

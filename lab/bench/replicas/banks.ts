@@ -70,11 +70,13 @@ export class BankCluster {
     const shared = {
       replicas: { count: shape.coordinators, store: store.url },
       coordinators: others,
-      flags: (_: string, node: string) => (node in databases ? ["--journal", "database"] : []),
     };
+    const ofParticipant = shape.journals === "shared" ? ["--journal", "database"] : [];
     const servers = await BenchCluster.start(stage, {
       name,
       databases,
+      flags: (role, node) =>
+        role === "coordinator" ? ["--convoy-after", "4"] : node in databases ? ofParticipant : [],
       ...(shape.journals === "shared" ? shared : {}),
     });
     await servers.reach();

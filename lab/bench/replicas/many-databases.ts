@@ -56,8 +56,8 @@ export async function measureManyDatabases(stage: ReplicaStage): Promise<ManyDat
   const { url: journal } = await servers.create(0, "many-journal", []);
   // The benchmark's own connections must not be counted.
   await servers.close();
-  // Enlisted services form no convoys. The smaller pools fit into the server's connections.
-  const flags = ["--convoy-after", "0", "--connections", "8"];
+  // The smaller pools fit into the server's connections.
+  const flags = ["--connections", "8"];
   const started = await startServePair(stage, { name: "many", journal, databases, flags });
   const pair = new LoadedPair(stage, started, Object.keys(databases));
 

@@ -57,7 +57,7 @@ export class ExternalCluster {
 
   static async start(): Promise<ExternalCluster> {
     const directory = mkdtempSync(join(tmpdir(), "nemcon-databases-"));
-    const flags = { node: "c", directory: join(directory, "c"), "times.voteMs": "20000", ...USUAL };
+    const flags = { node: "c", directory: join(directory, "c"), "times.voteMs": "20000", convoyAfter: "4", ...USUAL };
     const config = loadConfig("coordinator", { file: null, environment: {}, flags });
     return new ExternalCluster(directory, await serveCoordinator(config, { log: silentLog() }));
   }

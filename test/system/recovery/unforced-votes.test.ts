@@ -32,7 +32,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
     /** A cluster with bank-a over SQLite, and participants of these names over the server, which are not started. */
     async function open(names: readonly string[], acceptors = 0) {
       // The coordinator waits for a suspended bank-a.
-      const coordinatorArgs = ["--times-vote-ms", "60000", "--links-ping-timeout-ms", "60000"];
+      const coordinatorArgs = ["--times-vote-ms", "60000", "--links-ping-timeout-ms", "60000", "--convoy-after", "4"];
       const cluster = await Cluster.open({ banks: 1, acceptors, coordinatorArgs });
       const ports = await freePorts(names.length);
       const all = await Promise.all(

@@ -125,7 +125,13 @@ test("a participant's backup lacks a member of a convoy only if it lacks the con
   const names = ["orders", "stock"];
   for (const name of names) await postgres.create(name, ...SCHEMA);
   const group = replicas();
-  const server = await group.add("only", "serve", ...names.map((name) => `${name}=${postgres.urlOf(name)}`));
+  const server = await group.add(
+    "only",
+    "serve",
+    ...names.map((name) => `${name}=${postgres.urlOf(name)}`),
+    "--convoy-after",
+    "4",
+  );
   await server.start();
   const client = connect(server.address, { defaultTimeoutMs: 60_000, retryBudget: { ratio: 1, reserve: 10_000 } });
   onTestFinished(() => client.close());
