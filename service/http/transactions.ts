@@ -1,4 +1,4 @@
-/** Transactions over HTTP: whole ones, and interactive ones call by call. An abort is an outcome, and no HTTP error. */
+/** Transactions over HTTP: whole ones, and interactive ones call by call. An abort that was not asked for has the status 424. */
 
 import type { HttpBindings } from "@hono/node-server";
 import { Hono, type Context } from "hono";
@@ -65,7 +65,7 @@ export function transactionRoutes(service: TransactionService): Hono {
   routes.post("/leave", async (context) => {
     const request = { ...readLeave(await textOf(context), BODY), ticket: ticketOf(context) };
     const outcome = await service.leave(callerOf(context), request);
-    return outcome === null ? context.json({}) : told(context, outcome);
+    return outcome === null ? context.json({}) : told(context, outcome, request.failed === "" ? 424 : 200);
   });
   routes.post("/:id/branches/:participant", async (context) => {
     const { id: transaction, participant } = context.req.param();
@@ -82,7 +82,7 @@ export function transactionRoutes(service: TransactionService): Hono {
     return told(context, await service.commit(caller, { ...commit, transaction: context.req.param("id") }));
   });
   routes.post("/:id/abort", async (context) =>
-    told(context, await service.abort(callerOf(context), context.req.param("id"))),
+    told(context, await service.abort(callerOf(context), context.req.param("id")), 200),
   );
   routes.get("/:id", async (context) =>
     context.json(statusToJson(await service.get(callerOf(context), context.req.param("id")))),
@@ -122,10 +122,11 @@ function placeOf(transaction: string): string {
   return `/v1/transactions/${transaction}`;
 }
 
-function told(context: Context, outcome: TransactionOutcome): Response {
+function told(context: Context, outcome: TransactionOutcome, ofAbort: 200 | 424 = 424): Response {
   const problem = outcome.kind === "aborted" ? keyProblem(outcome) : null;
   if (problem !== null) return answer(context, problem);
   const json = outcomeToJson(outcome);
+  if (outcome.kind === "aborted") return context.json(json, ofAbort);
   if (outcome.kind !== "unknown" || outcome.transaction === null) return context.json(json);
   return context.json(json, 202, { Location: placeOf(outcome.transaction) });
 }

@@ -124,10 +124,10 @@ test("the branches of an answer are in the order of the request, whoever answers
     }
 });
 
-test("an abort is an outcome, with its reason", async () => {
+test("an abort has the status 424, with its reason", async () => {
   const { status, json } = await ask("/v1/transactions", { branches: [add("bank-a", -1_000), add("bank-b", 1_000)] });
   expect([status, json["outcome"], json["reason"], json["participant"]]).toEqual([
-    200,
+    424,
     "aborted",
     "CONSTRAINT",
     "bank-a",
