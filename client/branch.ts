@@ -10,6 +10,11 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
+export interface FetchOptions extends CallOptions {
+  /** false: the service does not have to prove that it joins (docs/use/calls.md#the-probe). Default true. */
+  readonly probe?: boolean;
+}
+
 export interface CommitOptions extends CallOptions {
   /** For a transaction with an idempotency key: a JSON value for those who use the key again. Default: none. */
   readonly value?: unknown;
@@ -66,9 +71,10 @@ export interface Branch {
   /**
    * As `invite`, by `fetch` with the ticket in the header Nemcon-Ticket. Redirects are followed only if `init` says so.
    *
-   * @throws TransactionAborted if there is no answer, or its status is not 2xx: its `cause` is the error or the response
+   * @throws TransactionAborted if there is no answer, or its status is neither 2xx nor in the call's header Nemcon-Accept: its
+   * `cause` is the error or the response
    */
-  fetch(url: string | URL, init?: RequestInit, options?: CallOptions): Promise<Response>;
+  fetch(url: string | URL, init?: RequestInit, options?: FetchOptions): Promise<Response>;
   /** Executes an operation in the form in which `submit` takes it. @throws as `sql` */
   run(operation: Operation, options?: CallOptions & LastOption): Promise<Result>;
 }
@@ -79,7 +85,7 @@ export interface LastOption {
 }
 
 const ofWork = { timeoutMs: true, signal: true, last: true } as const;
-export const warnOfUnknown = {
+export const checkOptionsOf = {
   sql: optionNames<CallOptions & LastOption & Pick<SqlStatement, "expect" | "forUpdate"> & NativeOption>("sql", {
     ...ofWork,
     expect: true,
@@ -89,5 +95,7 @@ export const warnOfUnknown = {
   send: optionNames<CallOptions & LastOption & MessageOptions>("send", { ...ofWork, key: true, delayMs: true }),
   call: optionNames<CallOptions & LastOption>("call", ofWork),
   commit: optionNames<CommitOptions>("commit", { timeoutMs: true, signal: true, value: true }),
+  invite: optionNames<CallOptions>("invite", { timeoutMs: true, signal: true }),
+  fetch: optionNames<FetchOptions>("fetch", { timeoutMs: true, signal: true, probe: true }),
   run: optionNames<CallOptions & LastOption>("run", ofWork),
 } as const;

@@ -33,8 +33,9 @@ import { closedError } from "./connection/endpoint.ts";
 import { joinWith, workIn, type JoinedTransaction } from "./join.ts";
 import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
 import {
+  checkKey,
   defaultHomeIn,
-  warnOfUnknown,
+  checkOptionsOf,
   withOptions,
   type BeginOptions,
   type ConnectOptions,
@@ -43,6 +44,7 @@ import {
 } from "./options.ts";
 import { outcomeOf, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
+import { Proofs } from "./proofs.ts";
 import { activeTraceContext, inSpan } from "./spans.ts";
 import { Spares, type BegunAt } from "./spares.ts";
 import { resultReader, type ResultReader } from "./results.ts";
@@ -96,6 +98,7 @@ export class ConnectedClient {
   readonly time: Time;
   private readonly coordinators: Coordinators;
   private readonly spares: Spares;
+  private readonly proofs: Proofs;
   private readonly budget: RetryBudget;
   private readonly defaultTimeoutMs: number;
   private readonly hasOwnTimeout: boolean;
@@ -111,8 +114,8 @@ export class ConnectedClient {
     { dial, time }: Surroundings = { dial: grpcDial(), time: systemTime },
   ) {
     const { defaultTimeoutMs, retryBudget, inFlight, protocol = "" } = options;
-    warnOfUnknown.connect(options);
-    warnOfUnknown.retryBudget(retryBudget);
+    checkOptionsOf.connect(options);
+    checkOptionsOf.retryBudget(retryBudget);
     this.time = time;
     const { ratio = defaultBudget.ratio, reserve = defaultBudget.reserve } = retryBudget ?? {};
     this.budget = new RetryBudget({ ratio, reserve }, () => time.nowMs());
@@ -128,6 +131,7 @@ export class ConnectedClient {
       time,
     });
     this.spares = new Spares(this.coordinators, time);
+    this.proofs = new Proofs(time);
   }
 
   /** Single requests about topics, each to any coordinator and without retries. */
@@ -144,6 +148,11 @@ export class ConnectedClient {
    */
   submit(request: SubmitOptions): Promise<Outcome>;
   submit(request: SubmitOptions, options?: object | null): Promise<Outcome> {
+    const refusal = refusalWithinRequest("submit");
+    return refusal === null ? this.submitAlone(request, options) : Promise.reject(refusal);
+  }
+
+  private submitAlone(request: SubmitOptions, options?: object | null): Promise<Outcome> {
     // Without OpenTelemetry this costs nothing more.
     if (!hasTelemetry()) return this.submitUnder(undefined, request, options);
     return inSpan("client.submit", (traceContext) => this.submitUnder(traceContext, request, options));
@@ -157,13 +166,12 @@ export class ConnectedClient {
     const request = typeof options === "object" && options !== null ? withOptions(given, options) : given;
     checkArray(request.branches, "The field branches");
     const { protocol = this.protocol, retryConflicts = false, key = "" } = request;
-    warnOfUnknown.submit(request);
-    if (request.key !== undefined) checkName(request.key, "An idempotency key");
-    if (request.keyAt !== undefined) checkName(request.keyAt, "The option keyAt");
+    checkOptionsOf.submit(request);
+    checkKey(request);
     const deadline = this.deadline(request, traceContext);
     const branches = request.branches.map((branch) => {
       const { participant, operations } = branch;
-      warnOfUnknown.branch(branch);
+      checkOptionsOf.branch(branch);
       checkName(participant, "The participant of a branch");
       checkArray(operations, "The field operations");
       return { participant, operations: operations.map(toBranchOperation) };
@@ -232,7 +240,9 @@ export class ConnectedClient {
    * @throws NemconError DEADLINE_EXCEEDED, COORDINATOR_UNREACHABLE, OVERLOADED, …
    */
   async begin(options: BeginOptions = {}): Promise<Transaction> {
-    warnOfUnknown.begin(options);
+    const refusal = refusalWithinRequest("begin");
+    if (refusal !== null) throw refusal;
+    checkOptionsOf.begin(options);
     const deadline = this.deadline(options, await activeTraceContext());
     const { transaction } = await this.beginWithin(deadline, options, null, FIRST);
     return transaction;
@@ -255,6 +265,8 @@ export class ConnectedClient {
    * ```
    */
   transact<T>(work: (transaction: Transaction) => Promise<T>, options: TransactOptions = {}): Promise<Transacted<T>> {
+    const refusal = refusalWithinRequest("transact");
+    if (refusal !== null) return Promise.reject(refusal);
     return inSpan("client.transact", (traceContext) => this.transactUnder(traceContext, work, options));
   }
 
@@ -264,7 +276,7 @@ export class ConnectedClient {
     options: TransactOptions,
   ): Promise<Transacted<T>> {
     checkFunction(work, "The transaction's callback");
-    warnOfUnknown.transact(options);
+    checkOptionsOf.transact(options);
     const deadline = this.deadline(options, traceContext);
     const admission = admissionIn(options);
     if (admission !== undefined) await admission.enter(deadline);
@@ -277,7 +289,7 @@ export class ConnectedClient {
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
       const outcome = await runOnce(transaction, work);
       if (outcome.kind === "aborted" && isOfFailedNode(outcome.reason)) this.spares.discard();
-      return { outcome, began, wasLost: transaction.wasLost };
+      return { outcome, began, wasLost: transaction.wasLost, obstacle: () => transaction.rerunObstacle() };
     };
     const runInTime = async (earlier: Earlier) => {
       try {
@@ -309,17 +321,17 @@ export class ConnectedClient {
     work: (transaction: JoinedTransaction) => Promise<T>,
     options: CallOptions = {},
   ): Promise<T> {
-    warnOfUnknown.join(options);
+    checkOptionsOf.join(options);
     checkFunction(work, "The transaction's callback");
     const request = enlistedRequest<Client, JoinedTransaction>();
     if (ticket && request?.ticket === ticket) {
       const limit = this.deadline({ ...options, timeoutMs: options.timeoutMs ?? LONGEST_MS });
       return request.join(this, (transaction) => limit.race(workIn(transaction, work), "The work of join"));
     }
-    const { coordinators, time, defaultTimeoutMs, read } = this;
+    const { coordinators, time, defaultTimeoutMs, read, proofs } = this;
     const deadline = this.deadline(options, await activeTraceContext());
     const isDefault = options.timeoutMs === undefined && !this.hasOwnTimeout;
-    return joinWith({ coordinators, time, defaultTimeoutMs, read }, ticket ?? "", work, deadline, isDefault);
+    return joinWith({ coordinators, time, defaultTimeoutMs, read, proofs }, ticket ?? "", work, deadline, isDefault);
   }
 
   /**
@@ -332,13 +344,13 @@ export class ConnectedClient {
    */
   async lock<T>(name: string, options: LockOptions, work: (lock: HeldLock) => Promise<T>): Promise<T> {
     const { timeoutMs, signal } = options;
-    warnOfUnknown.lock(options);
+    checkOptionsOf.lock(options);
     checkName(name, "The name of a lock");
     checkName(options.at, "The option at, the participant that keeps the lock,");
     checkFunction(work, "The lock's callback");
     const deadline = this.deadline({ timeoutMs: timeoutMs || this.defaultTimeoutMs, ...(signal ? { signal } : {}) });
     const submit: LockSurroundings["submit"] = (participant, operation, call) =>
-      this.submit({ ...call, branches: [{ participant, operations: [operation] }], retryConflicts: true });
+      this.submitAlone({ ...call, branches: [{ participant, operations: [operation] }], retryConflicts: true });
     const awaitLock: LockSurroundings["awaitLock"] = async (request, caller) => {
       await this.coordinators.call((transactions) => transactions.awaitLock(caller, request), caller, null);
     };
@@ -356,7 +368,7 @@ export class ConnectedClient {
     parameters: Parameters = [],
     { native, ...options }: CallOptions & NativeOption = {},
   ): Promise<Result> {
-    warnOfUnknown.query(options);
+    checkOptionsOf.query(options);
     checkName(participant, "The participant of a query");
     const deadline = this.deadline(options);
     const operation = native ? toNativeOperation({ sql, parameters }, native) : toSqlOperation({ sql, parameters });
@@ -388,7 +400,7 @@ export class ConnectedClient {
     const { coordinators, time, bodyOf, defaultTimeoutMs: connectMs } = this;
     const closed = this.closed.signal;
     if (closed.aborted) throw closedError();
-    warnOfUnknown.consume(options);
+    checkOptionsOf.consume(options);
     checkName(topic, "The topic");
     checkName(options.at, "The option at, the participant with the topic,");
     checkName(options.as, "The option as, the name of the consumer,");
@@ -398,13 +410,26 @@ export class ConnectedClient {
   }
 
   /**
+   * Asks for a key without taking it, for the proxy. It waits for a transaction that holds the key.
+   *
+   * @returns the value that the key's transaction has stored; undefined: none has committed @throws NemconError
+   */
+  async valueOfKey(key: string, keyAt: string, options: CallOptions): Promise<unknown> {
+    const deadline = this.deadline(options);
+    const { transaction, before } = await this.beginWithin(deadline, { key, keyAt }, deadline, FIRST, true);
+    // A coordinator of 0.24.0 ignores `lookUp`, and begins a transaction.
+    if (before === null && transaction.id !== "") await transaction.abort();
+    return before?.kind === "committed" ? returnedBefore(before).value : undefined;
+  }
+
+  /**
    * The status of a transaction.
    *
    * @throws NemconError UNKNOWN_TRANSACTION, NOT_MINE, RECORD_LOST, INVALID_TRANSACTION_ID, COORDINATOR_UNREACHABLE,
    * DEADLINE_EXCEEDED
    */
   async transaction(id: string, options: CallOptions = {}): Promise<TransactionStatus> {
-    warnOfUnknown.transaction(options);
+    checkOptionsOf.transaction(options);
     const deadline = this.deadline(options);
     return this.coordinators.about(id, (transactions) => transactions.get(deadline, id), deadline);
   }
@@ -413,7 +438,7 @@ export class ConnectedClient {
   async *transactions(
     options: CallOptions & { readonly state?: string } = {},
   ): AsyncGenerator<TransactionStatus, void, undefined> {
-    warnOfUnknown.transactions(options);
+    checkOptionsOf.transactions(options);
     const { state = "" } = options;
     for (const coordinator of this.coordinators.all) {
       let pageToken = "";
@@ -440,7 +465,7 @@ export class ConnectedClient {
   async *watch(
     options: CallOptions & { readonly transaction?: string } = {},
   ): AsyncGenerator<TransactionStatus, void, undefined> {
-    warnOfUnknown.watch(options);
+    checkOptionsOf.watch(options);
     yield* watch(this.coordinators, options.transaction ?? "", this.deadline(options));
   }
 
@@ -459,12 +484,11 @@ export class ConnectedClient {
     options: BeginOptions,
     whole: Deadline | null,
     { since, forUpdate }: Earlier,
-  ): Promise<{ readonly transaction: Transaction; readonly began: number; readonly before: Outcome | null }> {
+    lookUp = false,
+  ): Promise<{ readonly transaction: ClientTransaction; readonly began: number; readonly before: Outcome | null }> {
     const { coordinators, defaultTimeoutMs, read, time } = this;
-    const { protocol = this.protocol, initiator = "", key: given, keyAt, tickets, shared = [] } = options;
-    if (given !== undefined) checkName(given, "An idempotency key");
-    if (keyAt !== undefined) checkName(keyAt, "The option keyAt");
-    const key = given ?? "";
+    const { protocol = this.protocol, initiator = "", key = "", keyAt, tickets, shared = [] } = options;
+    checkKey(options);
     const invited = [...(tickets ?? [])];
     const request = () => ({
       protocol,
@@ -475,6 +499,7 @@ export class ConnectedClient {
       ...defaultHomeIn(options),
       tickets: invited,
       ...(shared.length > 0 && { shared }),
+      ...(lookUp && { lookUp }),
       client: "",
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),
@@ -501,7 +526,7 @@ export class ConnectedClient {
           begin,
         )
       : begin());
-    if (answer.used === null) coordinators.learn(answer.transaction, from);
+    if (answer.used === null && answer.transaction !== "") coordinators.learn(answer.transaction, from);
     const context = {
       coordinators,
       coordinator: from,
@@ -513,6 +538,7 @@ export class ConnectedClient {
       initiator,
       isKeyed: key !== "",
       isSpare,
+      proofs: this.proofs,
       onTicket: (participant: string, ticket: string) => warnOfSharedRerun(participant, ticket, shared),
       tickets: (answer.tickets ?? []).map((ticket, at) => {
         const participant = invited[at] ?? "";
@@ -533,6 +559,12 @@ export class ConnectedClient {
     checkTime(timeoutMs, "The option timeoutMs");
     return new Deadline(timeoutMs ?? this.defaultTimeoutMs, signal ?? null, this.time, traceContext);
   }
+}
+
+/** @returns null: no enlisted request or `service.transact` is running */
+function refusalWithinRequest(method: string): Error | null {
+  const why = `client.${method} is refused within a transaction, since it would commit alone. Use tx.on or client.join, or call it in service.outside.`;
+  return enlistedRequest()?.refuse(why) ?? null;
 }
 
 /** Whether the same work may succeed later, and it is certain that nothing of it was done. */

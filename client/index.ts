@@ -2,7 +2,7 @@
 
 import { NemconError } from "../runtime/errors/index.ts";
 import { ConnectedClient, type Client } from "./client.ts";
-import { warnOfUnknown, type ConnectOptions } from "./options.ts";
+import { checkOptionsOf, type ConnectOptions } from "./options.ts";
 import { checkDial, checkToken, environmentSecurity, securityOf, type Security } from "../runtime/net/index.ts";
 import { grpcDial } from "./connection/connection.ts";
 import { systemTime } from "./time.ts";
@@ -36,7 +36,7 @@ export function connect(
 }
 
 function securityGiven({ tls, token }: ConnectOptions): Security {
-  warnOfUnknown.tls(tls);
+  checkOptionsOf.tls(tls);
   const usual = environmentSecurity();
   const { identity, plaintext } =
     tls === undefined ? usual : securityOf({ tls: { certificate: "", key: "", ...tls }, plaintext: "refused" });

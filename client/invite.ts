@@ -1,6 +1,21 @@
 /** Calls to other services, which join the transaction with a ticket (docs/reference/tickets.md). */
 
-import { describeCall, FailedCall, FAILURE_HEADER, ROLLBACK_HEADER, TICKET_HEADER } from "../runtime/values/index.ts";
+import {
+  ACCEPT_HEADER,
+  acceptedIn,
+  answerOf,
+  countedStatus,
+  describeCall,
+  FailedCall,
+  malformedAccept,
+  OF_BODY,
+  PROBE,
+  refusalOf,
+  standsForCall,
+  TICKET_HEADER,
+  unproven,
+  type CallAnswer,
+} from "../runtime/values/index.ts";
 import type { Deadline } from "./deadline.ts";
 
 /** A ticket that came with its transaction's begin. */
@@ -16,15 +31,30 @@ export interface CheckedRequest {
   /** A text stays outside the request, from which `fetch` would copy it through a stream. */
   readonly body: string | null;
   readonly signal: AbortSignal | null;
+  readonly accepted: readonly number[];
+  /** The options of `fetch` that a request does not keep, such as undici's `dispatcher`. */
+  readonly init: RequestInit;
 }
 
-/** @throws TypeError as `fetch` would, but before a ticket is taken, so that the transaction can go on */
+/** What a call needs from its transaction. */
+export interface FetchPorts {
+  readonly deadline: Deadline;
+  /** Ends the request, and the reading of its response. */
+  readonly cancel: AbortController;
+  /** As `Proofs.check`. */
+  check<Answer extends CallAnswer>(origin: string, probe: () => Promise<Answer>): Promise<Answer | null>;
+  noteAnswer(answer: CallAnswer): void;
+}
+
+/** @throws TypeError as `fetch` would, or INVALID_REQUEST, but before a ticket is taken, so that the transaction can go on */
 export function checkedRequest(url: string | URL, given: RequestInit): CheckedRequest {
   // A redirect would take the ticket to another host.
   const init: RequestInit = { redirect: "manual", ...given };
   const body = typeof init.body === "string" && !/^(GET|HEAD)$/i.test(init.method ?? "GET") ? init.body : null;
   const request = new Request(url, body === null ? init : { ...init, body: null });
-  return { request, body, signal: init.signal || url instanceof Request ? request.signal : null };
+  const accepted = acceptedIn(request.headers.get(ACCEPT_HEADER));
+  if (accepted === null) throw malformedAccept(describeCall(request.method, new URL(request.url)));
+  return { request, body, signal: init.signal || url instanceof Request ? request.signal : null, accepted, init };
 }
 
 /** The deadline has passed during a call with a ticket. */
@@ -44,25 +74,46 @@ export function answerWithin<T>(deadline: Deadline, call: string, answer: T | Pr
   });
 }
 
-/** @param cancel ends the request, and the reading of its response @throws FailedCall; the reason of a signal */
+/**
+ * Unlike a call under `enlist`, this one throws for every answer that its caller has not asked for, so that code which
+ * does not look at the status can't go on.
+ *
+ * @throws FailedCall; the reason of a signal
+ */
 export async function fetchWith(
   ticket: string,
-  { request, body, signal: own }: CheckedRequest,
-  deadline: Deadline,
-  cancel: AbortController,
+  { request, body, signal: own, accepted, init }: CheckedRequest,
+  { deadline, cancel, ...ports }: FetchPorts,
 ): Promise<Response> {
-  const call = describeCall(request.method, new URL(request.url));
-  request.headers.set(TICKET_HEADER, ticket);
+  const url = new URL(request.url);
+  const call = describeCall(request.method, url);
   const signal = own === null ? cancel.signal : AbortSignal.any([own, cancel.signal]);
-  const answer = fetch(request, { signal, method: request.method, body }).catch((cause: unknown) => {
-    signal.throwIfAborted();
-    throw FailedCall.unanswered(call, cause);
+  const send = async (
+    input: Request | URL,
+    given: RequestInit,
+  ): Promise<CallAnswer & { readonly response: Response }> => {
+    const answer = fetch(input, { ...given, signal }).catch((cause: unknown) => {
+      signal.throwIfAborted();
+      throw FailedCall.unanswered(call, cause);
+    });
+    const response = await answerWithin(deadline, call, answer).catch((thrown: unknown) => {
+      cancel.abort(thrown);
+      throw thrown;
+    });
+    return { ...answerOf(response.status, (name) => response.headers.get(name)), response };
+  };
+  const noProof = await ports.check(url.origin, () => {
+    const headers = new Headers([...request.headers].filter(([name]) => !OF_BODY.test(name)));
+    headers.set(TICKET_HEADER, PROBE);
+    return send(url, { ...init, method: "HEAD", headers, body: null, redirect: "manual" });
   });
-  const response = await answerWithin(deadline, call, answer).catch((thrown: unknown) => {
-    cancel.abort(thrown);
-    throw thrown;
-  });
-  // The service has rendered an exception as a success, which counts as its 4xx would.
-  if (response.ok && response.headers.get(ROLLBACK_HEADER) !== "after-call") return response;
-  throw FailedCall.answered(call, response.status, response.headers.get(FAILURE_HEADER), response);
+  if (noProof !== null && !standsForCall(noProof)) throw unproven(call, noProof, "the option probe: false");
+  request.headers.set(TICKET_HEADER, ticket);
+  const answer = noProof ?? (await send(request, { method: request.method, body }));
+  const { response, status, failure } = answer;
+  ports.noteAnswer(answer);
+  const counted = countedStatus(answer);
+  if (noProof === null && (counted < 300 || (accepted.includes(counted) && failure === undefined))) return response;
+  if (counted !== status) throw new FailedCall(refusalOf(call, answer), { cause: response });
+  throw FailedCall.answered(call, status, failure, response);
 }

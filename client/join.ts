@@ -13,7 +13,7 @@ export interface JoinedTransaction {
   on(participant: string): Branch;
 }
 
-export type JoinContext = Pick<TransactionContext, "coordinators" | "time" | "defaultTimeoutMs" | "read">;
+export type JoinContext = Pick<TransactionContext, "coordinators" | "time" | "defaultTimeoutMs" | "read" | "proofs">;
 
 /** How long the coordinator may take to hear that the work has failed, in milliseconds. */
 const FAILED_MS = 2_000;

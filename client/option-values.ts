@@ -52,6 +52,7 @@ const checks: ReadonlyMap<string, Check> = new Map(
     forUpdate: flag,
     bigint: flag,
     last: flag,
+    probe: flag,
     onFailure: checkFunction,
     onNotice: checkFunction,
   }),

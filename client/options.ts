@@ -1,6 +1,6 @@
 /** The options of a client and of its calls. */
 
-import { NemconError } from "../runtime/errors/index.ts";
+import { checkName, NemconError } from "../runtime/errors/index.ts";
 import { DEFAULT_HOME } from "../runtime/values/index.ts";
 import type { TlsFiles } from "../runtime/net/index.ts";
 import type { AnswerWhen, BeginRequest } from "../service/index.ts";
@@ -57,10 +57,7 @@ export interface SubmitOptions extends CallOptions {
 export interface BeginOptions extends CallOptions {
   /** An idempotency key, as for `submit`: see `AlreadyCommitted`. */
   readonly key?: string;
-  /**
-   * The participant that holds the key, and alone is asked for it. Without it the key counts only where two runs change a
-   * common participant. For an enlisted service's `transact`, the default is the service's participant.
-   */
+  /** The participant that holds the key, which a key needs. For an enlisted service's `transact`, the default is its own. */
   readonly keyAt?: string;
   /** Default: the coordinator's. */
   readonly protocol?: string;
@@ -105,10 +102,21 @@ export function withOptions(request: SubmitOptions, options: Partial<SubmitOptio
   return { ...options, ...Object.fromEntries(given), branches: request.branches };
 }
 
+/** A key that is undefined, as that of an event without an id, must not count as no key. @throws NemconError INVALID_REQUEST */
+export function checkKey(options: Pick<BeginOptions, "key" | "keyAt">): void {
+  if (Object.hasOwn(options, "key") && options.key === undefined)
+    throw new NemconError(
+      "INVALID_REQUEST",
+      "The option key is undefined, so it identifies no request. Check the event's id, or leave the option out.",
+    );
+  if (options.key !== undefined) checkName(options.key, "An idempotency key");
+  if (options.keyAt !== undefined) checkName(options.keyAt, "The option keyAt");
+}
+
 const ofCall = { timeoutMs: true, signal: true } as const;
 const ofTransaction = { ...ofCall, protocol: true, key: true, keyAt: true } as const;
 
-export const warnOfUnknown = {
+export const checkOptionsOf = {
   connect: optionNames<ConnectOptions>("A client", {
     defaultTimeoutMs: true,
     protocol: true,

@@ -2,7 +2,7 @@
 
 import { isError } from "../runtime/errors/index.ts";
 import { backoffMs, type Backoff } from "../runtime/net/index.ts";
-import { announced, parseJsonForProgram, WANTS_RERUN, type RerunOption } from "../runtime/values/index.ts";
+import { announced, parseJsonForProgram, RERUNS, type RerunOption } from "../runtime/values/index.ts";
 import { unknown, type Aborted, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
@@ -103,6 +103,8 @@ export interface Attempt<T> {
   readonly began: number;
   /** Whether the connection was lost during a statement. The whole work may then run again. */
   readonly wasLost: boolean;
+  /** As `RerunRules.obstacle`, for the calls that the client itself has made. */
+  readonly obstacle?: () => Promise<string | null>;
 }
 
 type Run<T> = (earlier: Earlier) => Promise<Attempt<T> | null>;
@@ -155,16 +157,19 @@ function withEarlierRuns(last: Aborted, runs: number, conflict: Aborted | null):
   return { ...last, detail: `${own} The transaction ran ${runs} times${cause}`.trim() };
 }
 
+/** The caller must not retry either, so nothing of the abort may say that it is passing. */
+function withoutRetry(aborted: Aborted, obstacle: string): Aborted {
+  const { isOverloaded: _overloaded, isUnavailable: _unavailable, ...outcome } = aborted;
+  const own = outcome.detail.replace(/[^.?!]$/, "$&.");
+  const remedy =
+    "Put an effect into afterCommit, a call that may be repeated into outside, and load objects within the work.";
+  const detail = `${own} The work does not run again, since no rollback undoes this: ${obstacle}. ${remedy}`.trim();
+  return { ...outcome, detail, retryable: false };
+}
+
 async function runUntilFinal<T>(
   run: Run<T>,
-  {
-    attempts = Number.POSITIVE_INFINITY,
-    retryConflicts = true,
-    withdraw,
-    pause,
-    random,
-    [WANTS_RERUN]: wantsRerun,
-  }: Repetition,
+  { attempts = Number.POSITIVE_INFINITY, retryConflicts = true, withdraw, pause, random, [RERUNS]: rules }: Repetition,
 ): Promise<Transacted<T>> {
   let earlier = FIRST;
   let [conflicts, troubles] = [0, 0];
@@ -173,12 +178,16 @@ async function runUntilFinal<T>(
     const ran = await run(earlier);
     if (ran === null) return last;
     const { outcome, began, wasLost } = ran;
-    if (outcome.kind !== "aborted" || attempt >= attempts) return outcome;
+    if (outcome.kind !== "aborted") return outcome;
+    const mayBeRetried = outcome.retryable || outcome.isOverloaded === true || wasLost || shouldRetry(outcome.reason);
+    const obstacle = mayBeRetried ? ((await rules?.obstacle()) ?? (await ran.obstacle?.())) : null;
+    if (obstacle) return withoutRetry(outcome, obstacle);
+    if (attempt >= attempts) return outcome;
     last = outcome;
     const { reason } = outcome;
     const isConflict = reason === "CONFLICT";
     const isForCall =
-      outcome.isUnavailable && !outcome.isOverloaded && troubles < MOST_RERUNS_FOR_CALLS && wantsRerun?.();
+      outcome.isUnavailable && !outcome.isOverloaded && troubles < MOST_RERUNS_FOR_CALLS && rules?.isWanted();
     if (isConflict ? !retryConflicts : !wasLost && !isForCall && !shouldRetry(reason)) return outcome;
     // Waiting for an earlier request with the same key is no sign of overload, either.
     const isFree = isConflict || wasLost || isOfRestart(reason) || reason === "KEY_IN_PROGRESS";

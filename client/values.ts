@@ -63,7 +63,7 @@ export interface MessageOptions {
   readonly delayMs?: number;
 }
 
-const warnOfUnknown = {
+const checkOptionsOf = {
   sql: optionNames<SqlStatement>("A statement", { sql: true, parameters: true, expect: true, forUpdate: true }),
   expect: optionNames<Expectation>("expect", { rows: true }, "Write expect: { rows: 1 }."),
   call: optionNames<DefinedCall>("A call", { call: true, arguments: true }),
@@ -80,12 +80,12 @@ export function toBranchOperation(operation: Operation): BranchOperation {
   if (typeof operation !== "object" || operation === null)
     throw invalidArgument("An operation", "an object", operation);
   if ("sql" in operation) {
-    warnOfUnknown.sql(operation);
-    warnOfUnknown.expect(operation.expect);
+    checkOptionsOf.sql(operation);
+    checkOptionsOf.expect(operation.expect);
     return toSqlOperation(operation);
   }
   if ("call" in operation) {
-    warnOfUnknown.call(operation);
+    checkOptionsOf.call(operation);
     const { call: name, arguments: given = {} } = operation;
     checkName(name, "The operation of a call");
     const values = Object.entries(given).map(([argument, value]) => [
@@ -95,7 +95,7 @@ export function toBranchOperation(operation: Operation): BranchOperation {
     return { kind: "call", name, arguments: Object.fromEntries(values) as Record<string, ParameterValue> };
   }
   if ("message" in operation) {
-    warnOfUnknown.message(operation.message);
+    checkOptionsOf.message(operation.message);
     return toMessageOperation(operation.message);
   }
   if ("ticket" in operation) return ticketOperation(operation.ticket.failed);

@@ -2,9 +2,8 @@
 
 export { NemconError } from "../runtime/errors/index.ts";
 export { enlist } from "./enlist/adapters/enlist.ts";
-export type { AtomicRequestsOptions, EnlistOptions, IdempotencyOptions } from "./enlist/options.ts";
+export type { AtomicRequestsOptions, EnlistOptions, IdempotencyOptions, ServiceOptions } from "./enlist/options.ts";
 export { prismaExtension } from "./enlist/adapters/prisma.ts";
-export { hasGraphqlErrors } from "./enlist/requests/rollback-if.ts";
 export type { Service } from "./enlist/adapters/service.ts";
 export { drizzleDatabase } from "./enlist/adapters/sqlite/drizzle.ts";
 export { kyselyDialect } from "./enlist/adapters/sqlite/kysely.ts";

@@ -1,11 +1,25 @@
-/** The application's calls to one service. Each gets a ticket, and each failure aborts, whatever the application catches. */
+/** The application's calls to one service. Each gets a ticket, and each failure or refusal aborts, whatever the application catches. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { refusal, type WholeResponse } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import type { Log } from "../runtime/logs/index.ts";
-import { ACCIDENT, describeCall, FailedCall, UNPROXIED } from "../runtime/values/index.ts";
-import { contextOf, headersForCallee, NO_TRANSACTION } from "./headers.ts";
+import {
+  ACCEPT_HEADER,
+  acceptedIn,
+  ACCIDENT,
+  describeCall,
+  FailedCall,
+  invitesRepeat,
+  isSuccess,
+  malformedAccept,
+  mayWrite,
+  refusalOf,
+  standsForCall,
+  unproven,
+  UNPROXIED,
+} from "../runtime/values/index.ts";
+import { contextOf, headerOf, headersForCallee, NO_TRANSACTION } from "./headers.ts";
 import { failureOfAnswer, HeldBodies, send, withFailure, type Answer, type HeldRequest } from "./held.ts";
 import type { ProxyOptions } from "./options.ts";
 import type { Run, Runs } from "./runs.ts";
@@ -29,6 +43,7 @@ export class Calls {
   private readonly runs: Runs;
   private readonly bodies: HeldBodies;
   private readonly log: Log;
+  private readonly needsProof: boolean;
 
   constructor(participant: string, callee: Upstream, runs: Runs, options: ProxyOptions, log: Log) {
     this.participant = participant;
@@ -36,6 +51,7 @@ export class Calls {
     this.runs = runs;
     this.bodies = new HeldBodies(options);
     this.log = log;
+    this.needsProof = !options.unprobed.includes(participant);
   }
 
   async serve(call: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -88,27 +104,53 @@ export class Calls {
   private async invite(run: Run, held: HeldRequest, cancel: AbortController): Promise<WholeResponse> {
     const { request } = held;
     const name = this.nameOf(request);
+    const accepted = acceptedIn(headerOf(request, ACCEPT_HEADER));
+    if (accepted === null) {
+      run.failure ??= new FailedCall(malformedAccept(name).message);
+      return refusal(500, "INVALID_REQUEST", malformedAccept(name).message);
+    }
     let response = NOT_SENT;
+    const unanswered = (failure: FailedCall): never => {
+      response = responseWithout(failure);
+      throw failure;
+    };
     const sendWith = async (ticket: string): Promise<void> => {
-      const headers = run.withTicket(
-        headersForCallee(request, this.callee.origin),
-        ticket,
-        "traceparent" in request.headers,
-      );
-      const answer = await this.callee.exchange(name, held, headers, cancel.signal).catch((failure: FailedCall) => {
-        response = responseWithout(failure);
-        throw failure;
-      });
+      run.repeats.checkIsNew(name);
+      const plain = headersForCallee(request, this.callee.origin);
+      const probe = (): Promise<Answer> => this.callee.probe(name, request, plain, cancel.signal).catch(unanswered);
+      const noProof = this.needsProof ? await run.prove(this.participant, this.callee, ticket, probe) : null;
+      if (noProof !== null) {
+        const failure = unproven(name, noProof, `--no-probe ${this.participant}`);
+        // A client that renews its token after a 401, or waits after a 429, has to see that answer.
+        response = standsForCall(noProof) ? noProof : refusal(502, "NOT_ACTIVE", failure.message);
+        if (!invitesRepeat(noProof)) throw standsForCall(noProof) ? failureOfAnswer(name, noProof) : failure;
+        run.repeats.noteRefusal(name, noProof.status);
+        run.refusal ??= failure;
+        return;
+      }
+      const writes = mayWrite(request.method ?? "");
+      run.hasWritingCall ||= writes;
+      const headers = run.withTicket(plain, ticket, "traceparent" in request.headers, accepted);
+      const answer = await this.callee.exchange(name, held, headers, cancel.signal).catch(unanswered);
       const { status, failure, rollback } = answer;
+      run.once ??= answer.once ?? null;
       const redirected = this.redirectedHere(answer, request);
       response =
         redirected ?? refusal(502, "NOT_ACTIVE", "The service redirects to another origin, so the transaction aborts.");
       if (status >= 500 || failure !== undefined || rollback === "always") throw failureOfAnswer(name, answer);
       if (redirected === null)
         throw new FailedCall(`${name} redirects to another origin, where it would commit alone.`);
+      if (isSuccess(answer, accepted)) return;
+      if (invitesRepeat(answer)) run.repeats.noteRefusal(name, status);
+      if (writes) run.refusal ??= new FailedCall(refusalOf(name, answer));
     };
     try {
-      await run.transaction.on(this.participant).invite(sendWith);
+      await run.transaction.on(this.participant).invite((ticket) =>
+        sendWith(ticket).catch((thrown: unknown) => {
+          run.repeats.noteFailure(name, thrown);
+          throw thrown;
+        }),
+      );
     } catch (thrown) {
       cancel.abort();
       run.failure ??= new FailedCall(`${name} has failed${NemconError.is(thrown) ? `: ${thrown.message}` : "."}`);

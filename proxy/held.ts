@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { refusal, RETRY_SOON, type FailureResponse, type WholeResponse } from "../orm/request-rules.ts";
-import { FailedCall, FAILURE_HEADER, ROLLBACK_HEADER } from "../runtime/values/index.ts";
+import { FailedCall, FAILURE_HEADER, printable, ROLLBACK_HEADER, type CallAnswer } from "../runtime/values/index.ts";
 import { expectsContinue, inSendingOrder } from "./headers.ts";
 import type { ProxyOptions } from "./options.ts";
 
@@ -11,19 +11,14 @@ export interface HeldRequest {
   readonly body: Buffer;
 }
 
-export interface Answer extends WholeResponse {
-  /** The header Nemcon-Failure, which is not among `headers`. */
-  readonly failure?: string | undefined;
-  /** The header Nemcon-Rollback, which is not among them either. */
-  readonly rollback?: "always" | "after-call" | undefined;
-}
+/** nemcon's own headers are not among its `headers`. */
+export interface Answer extends WholeResponse, CallAnswer {}
 
 /** The bodies that one port holds together: 64 MiB, or eight of the largest. */
 const SHARED_BYTES = 64 * 2 ** 20;
 const SHARED_BODIES = 8;
 /** An upload may take any time, as long as so much of it arrives within each timeout. */
 const PROGRESS_BYTES = 8 * 1_024;
-const FAILURE_LENGTH = 300;
 const TOO_MANY = refusal(503, "OVERLOADED", "Too many requests are waiting. Try again later.", RETRY_SOON);
 const INCOMPLETE = refusal(408, "INVALID_REQUEST", "The request's body has not arrived in time.", [
   ["connection", "close"],
@@ -120,6 +115,10 @@ export function send(response: ServerResponse, { status, headers, body }: WholeR
 
 /** Tells a caller with a ticket why its transaction aborts. */
 export function withFailure(response: WholeResponse, failure: string): WholeResponse {
-  const text = failure.slice(0, FAILURE_LENGTH).replaceAll(/[^ -~]/g, "?");
-  return { ...response, headers: [...response.headers, [FAILURE_HEADER, text]] };
+  return withHeader(response, FAILURE_HEADER, failure);
+}
+
+/** @param value undefined or null: the response stays as it is */
+export function withHeader(response: WholeResponse, name: string, value: string | null | undefined): WholeResponse {
+  return value ? { ...response, headers: [...response.headers, [name, printable(value)]] } : response;
 }

@@ -1,8 +1,8 @@
 /** Requests that go no further, by the rules of RFC 9110 for intermediaries (sections 7.6 and 7.6.2), or since they would commit alone. */
 
 import type { IncomingMessage } from "node:http";
-import { PAST_PROXY, refusal, takesKey, type WholeResponse } from "../orm/request-rules.ts";
-import { isContextOfTransaction, TICKET_HEADER } from "../runtime/values/index.ts";
+import { PAST_PROXY, refusal, type WholeResponse } from "../orm/request-rules.ts";
+import { isContextOfTransaction, mayWrite, TICKET_HEADER } from "../runtime/values/index.ts";
 import { CONTEXT_HEADER, forwardsLeft, headerOf, PSEUDONYM } from "./headers.ts";
 import { wholeOf } from "./held.ts";
 
@@ -18,6 +18,6 @@ export const WITHOUT_TICKET = wholeOf(PAST_PROXY);
 export function finalAnswerTo(request: IncomingMessage): WholeResponse | null {
   if ((request.headers.via ?? "").split(` ${PSEUDONYM}`).length > MOST_HOPS) return LOOP;
   if (forwardsLeft(request) === 0) return request.method === "OPTIONS" ? OPTIONS : NO_TRACE;
-  const mayWrite = takesKey(request.method ?? "") && headerOf(request, TICKET_HEADER) === undefined;
-  return mayWrite && isContextOfTransaction(headerOf(request, CONTEXT_HEADER)) ? WITHOUT_TICKET : null;
+  const writesAlone = mayWrite(request.method ?? "") && headerOf(request, TICKET_HEADER) === undefined;
+  return writesAlone && isContextOfTransaction(headerOf(request, CONTEXT_HEADER)) ? WITHOUT_TICKET : null;
 }

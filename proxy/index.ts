@@ -3,22 +3,28 @@
 import type { IncomingMessage, Server, ServerOptions, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client } from "../client/index.ts";
-import { metricsOfGate, type WholeResponse } from "../orm/request-rules.ts";
+import { KEY_HEADER, KEY_WITHOUT_HOLDER, metricsOfGate, type WholeResponse } from "../orm/request-rules.ts";
 import type { Log } from "../runtime/logs/index.ts";
 import type { Metric } from "../runtime/metrics/index.ts";
 import { createServer, hostOf, listenExclusively, portOf } from "../runtime/net/index.ts";
 import { binding, limitConnections } from "../runtime/port/index.ts";
 import { openSpans } from "../runtime/spans/index.ts";
 import { traceContextIn } from "../runtime/trace-context/index.ts";
-import { TICKET_HEADER, withoutTickets, type PendingWork } from "../runtime/values/index.ts";
+import {
+  CALL_HEADER,
+  PROBE,
+  progressIn,
+  TICKET_HEADER,
+  withoutTickets,
+  type PendingWork,
+} from "../runtime/values/index.ts";
 import { ApplicationWatch } from "./application-watch.ts";
-import { AtomicRequests, type LoggedFailure, type RequestPorts } from "./atomic.ts";
+import { AtomicRequests, type LoggedFailure, type ProxyClient, type RequestPorts } from "./atomic.ts";
 import { Calls } from "./calls.ts";
 import { headerOf, headersForApplication, MAX_HEADER_BYTES, NO_TRANSACTION } from "./headers.ts";
-import { HeldBodies, send, type HeldRequest } from "./held.ts";
+import { HeldBodies, send, wholeOf, type HeldRequest } from "./held.ts";
 import { finalAnswerTo, WITHOUT_TICKET } from "./hops.ts";
-import { answerJoined } from "./joined.ts";
+import { answerJoined, REFUSED } from "./joined.ts";
 import { libraryLog } from "./libraries.ts";
 import type { ProxyOptions } from "./options.ts";
 import { AtomicRoutes } from "./routes.ts";
@@ -28,7 +34,7 @@ import { Upstream, type OnUnanswered, type UpstreamOptions } from "./upstream.ts
 export interface ProxyHost {
   readonly participant: string;
   /** The proxy closes it. */
-  readonly client: Client;
+  readonly client: ProxyClient;
   readonly log: Log;
 }
 
@@ -78,13 +84,11 @@ export class ApplicationProxy {
       onUnanswered,
       onLibrary: libraryLog(log, name),
     });
-    const cookieFor = (request: IncomingMessage, answer: IncomingMessage): string | null =>
-      this.atomic.owners.cookieFor(request, answer);
-    this.application = new Upstream(options.application, { ...upstreamOf(participant), cookieFor });
+    this.application = new Upstream(options.application, upstreamOf(participant));
     this.watch = new ApplicationWatch(options.application);
     this.routes = new AtomicRoutes(options.atomic, options.exceptions);
     this.bodies = new HeldBodies(options);
-    const runs = new Runs(this.application, participant, client);
+    const runs = new Runs(this.application, participant, client, options);
     this.ports = { participant, client, runs, noteFailure: (held, failure) => this.noteFailure(held.request, failure) };
     this.atomic = new AtomicRequests(options, this.ports);
     this.front = this.serverFor((request, response) => this.serve(request, response));
@@ -172,7 +176,11 @@ export class ApplicationProxy {
       this.noteFailure(request, { reason: "INVALID_REQUEST", detail: final.body.toString() });
     if (final !== null) return send(response, final);
     const ticket = headerOf(request, TICKET_HEADER);
-    const isAtomic = ticket === undefined && this.routes.has(request.method ?? "", request.url ?? "");
+    if (ticket === PROBE) return send(response, REFUSED);
+    const isAtomic = this.routes.has(request.method ?? "", request.url ?? "");
+    const ignoresKey = isAtomic && ticket !== undefined && KEY_HEADER in request.headers;
+    if (ignoresKey && progressIn(headerOf(request, CALL_HEADER)).isKeyed !== true)
+      return send(response, wholeOf(KEY_WITHOUT_HOLDER));
     this.inFlight.add(response.on("close", () => this.inFlight.delete(response)));
     if (this.drained !== null) response.shouldKeepAlive = false;
     if (isAtomic || ticket !== undefined) return this.serveHeld(request, response, ticket);

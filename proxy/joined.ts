@@ -6,14 +6,21 @@
 import { TransactionAborted, type JoinedTransaction } from "../client/index.ts";
 import { BAD_TICKET, failureOfError, isUnknownTicket, responseTo, type WholeResponse } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { CALL_HEADER, progressIn, ROLLBACK_HEADER } from "../runtime/values/index.ts";
+import {
+  ACCEPT_HEADER,
+  acceptedIn,
+  CALL_HEADER,
+  ONCE_HEADER,
+  progressIn,
+  ROLLBACK_HEADER,
+} from "../runtime/values/index.ts";
 import type { RequestPorts } from "./atomic.ts";
 import { headerOf } from "./headers.ts";
-import { isFailure, wholeOf, withFailure, type Answer, type HeldRequest } from "./held.ts";
+import { isFailure, wholeOf, withFailure, withHeader, type Answer, type HeldRequest } from "./held.ts";
 import { Run, type CallBudget } from "./runs.ts";
 import { responseWithout } from "./upstream.ts";
 
-const REFUSED = wholeOf(BAD_TICKET);
+export const REFUSED = wholeOf(BAD_TICKET);
 
 /** Never rejects. A joined request does not queue, since its transaction may hold locks elsewhere. */
 export async function answerJoined(
@@ -22,7 +29,8 @@ export async function answerJoined(
   ticket: string,
   trace: CallBudget["trace"],
 ): Promise<WholeResponse> {
-  const { step, leftMs } = progressIn(headerOf(held.request, CALL_HEADER));
+  const { step, leftMs, isKeyed = false } = progressIn(headerOf(held.request, CALL_HEADER));
+  const accepted = acceptedIn(headerOf(held.request, ACCEPT_HEADER)) ?? [];
   const begun: Run[] = [];
   const work = (transaction: JoinedTransaction): Promise<Answer> => {
     if (transaction.participant !== participant)
@@ -30,15 +38,13 @@ export async function answerJoined(
         "TICKET_REFUSED",
         `The ticket is for ${transaction.participant}, and not for ${participant}.`,
       );
-    const run = new Run(transaction, { step, deadlineMs: performance.now() + leftMs, trace }, false);
+    const run = new Run(transaction, { step, deadlineMs: performance.now() + leftMs, trace, isKeyed, accepted }, false);
     begun.push(run);
     return runs.deliver(run, held);
   };
   try {
     const answer = await client.join(ticket, work);
-    // A caller that aborts at a 4xx has to abort at an exception that is rendered as a success.
-    if (answer.rollback === undefined) return answer;
-    return { ...answer, headers: [...answer.headers, [ROLLBACK_HEADER, answer.rollback]] };
+    return withHeader(withHeader(answer, ROLLBACK_HEADER, answer.rollback), ONCE_HEADER, begun[0]?.once);
   } catch (thrown) {
     const [run] = begun;
     const failure = failureOfError(thrown);
@@ -51,8 +57,9 @@ export async function answerJoined(
     const replaced = responseTo(isAborted && failure.reason === "NOT_ACTIVE" ? { ...failure, status: 500 } : failure);
     const response = own ?? (run?.unanswered ? responseWithout(run.unanswered) : replaced);
     // A sender whose ticket was not checked may be a stranger.
+    await Promise.all(run?.calls ?? []);
     return withFailure(
-      response,
+      withHeader(response, ONCE_HEADER, run?.once),
       `${failure.reason} ${run === undefined ? "The ticket could not be checked." : detail}`,
     );
   }

@@ -19,10 +19,12 @@ export interface ProxyOptions {
   /** Longer prefixes, whose requests are plain. */
   readonly exceptions: readonly string[];
   readonly callees: readonly Callee[];
+  /** The participants whose services don't have to prove that they join. The sidecar's own stands for its application. */
+  readonly unprobed: readonly string[];
   /** The header, in lower case, whose value guards a stored response; null: responses are public. */
   readonly keyUser: string | null;
-  /** The header, in lower case, that tells tenants apart; null: there is one tenant. */
-  readonly keyTenant: string | null;
+  /** The header, in lower case, that tells tenants apart; null: there is one tenant; absent: the host is a part of the credential. */
+  readonly keyTenant?: string | null;
   readonly atOnce: number;
   /** The longest body of a request, a response or a call in a transaction. */
   readonly maxBytes: number;
@@ -36,6 +38,7 @@ export interface ProxyFlags {
   readonly proxyMaxBytes?: number;
   readonly keyTenant?: string;
   readonly call?: readonly string[];
+  readonly noProbe?: readonly string[];
   readonly keyUser?: string;
   readonly atomicAtOnce?: number;
   readonly atomicTimeoutMs?: number;
@@ -43,7 +46,6 @@ export interface ProxyFlags {
 
 export const proxyDefaults = {
   keyUser: "Authorization",
-  keyTenant: "Host",
   atOnce: 4,
   timeoutMs: 10_000,
   maxBytes: 2 ** 20,
@@ -58,6 +60,7 @@ export function readProxy({
   atomicExcept = [],
   proxyMaxBytes,
   call = [],
+  noProbe = [],
   keyUser,
   keyTenant,
   atomicAtOnce,
@@ -65,8 +68,8 @@ export function readProxy({
 }: ProxyFlags): ProxyOptions | null {
   if (atomic.length === 0 && (keyUser ?? keyTenant ?? atomicAtOnce ?? atomicTimeoutMs) !== undefined)
     throw usage("--atomic-at-once, --atomic-timeout-ms, --key-user and --key-tenant need --atomic.");
-  if (proxy === undefined && (atomic.length + call.length > 0 || proxyMaxBytes !== undefined))
-    throw usage("--atomic, --call and --proxy-max-bytes need --proxy.");
+  if (proxy === undefined && (atomic.length + call.length + noProbe.length > 0 || proxyMaxBytes !== undefined))
+    throw usage("--atomic, --call, --no-probe and --proxy-max-bytes need --proxy.");
   const exceptions = atomicExcept.map((each) => checkException(each, atomic));
   if (proxy === undefined) return null;
   const addresses = proxy.split("=");
@@ -85,8 +88,9 @@ export function readProxy({
     atomic: atomic.map((each) => checkPrefix("--atomic", each)),
     exceptions,
     callees,
+    unprobed: noProbe,
     keyUser: readHeader("--key-user", keyUser ?? proxyDefaults.keyUser, "X-Api-Key"),
-    keyTenant: readHeader("--key-tenant", keyTenant ?? proxyDefaults.keyTenant, "X-Forwarded-Host"),
+    ...(keyTenant !== undefined && { keyTenant: readHeader("--key-tenant", keyTenant, "X-Forwarded-Host") }),
     maxBytes: proxyMaxBytes ?? proxyDefaults.maxBytes,
     atOnce: atomicAtOnce ?? proxyDefaults.atOnce,
     timeoutMs: atomicTimeoutMs ?? proxyDefaults.timeoutMs,

@@ -2,7 +2,7 @@
 
 import { posix } from "node:path";
 import { unescape } from "node:querystring";
-import { takesKey } from "../orm/request-rules.ts";
+import { mayWrite } from "../runtime/values/index.ts";
 
 export class AtomicRoutes {
   private readonly prefixes: readonly string[];
@@ -15,7 +15,7 @@ export class AtomicRoutes {
 
   /** All methods but the safe ones count alike, since a form's field can override POST. */
   has(method: string, target: string): boolean {
-    if (!takesKey(method)) return false;
+    if (!mayWrite(method)) return false;
     const path = unescape(target.replace(/^[a-z][\w+.-]*:\/\/[^/?]*/i, "").replace(/\?.*/s, ""));
     // Servers differ in whether they resolve dot segments, and some take the first segment after // for a host.
     const spellings = [withSlashes(path), normalized(path), normalized(path.replace(/^\/\/+[^/]*/, ""))];

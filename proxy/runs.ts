@@ -5,25 +5,34 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, JoinedTransaction } from "../client/index.ts";
-import { decisionAtCoordinator } from "../orm/request-rules.ts";
+import type { Branch, Client, JoinedTransaction } from "../client/index.ts";
+import { CallRepeats, decisionAtCoordinator } from "../orm/request-rules.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
 import {
+  ACCEPT_HEADER,
   CALL_HEADER,
+  CALL_PORTS_HEADER,
   callHeader,
   FailedCall,
+  isSuccess,
+  PROOFS,
+  standsForCall,
   TICKET_HEADER,
+  unproven,
   type PendingWork,
+  type ProvingBranch,
   type ResponseFate,
 } from "../runtime/values/index.ts";
-import { headersForApplication, without, type RawHeaders } from "./headers.ts";
-import { failureOfAnswer, isFailure, type Answer, type HeldRequest } from "./held.ts";
+import { headersForApplication, NO_TRANSACTION, without, type RawHeaders } from "./headers.ts";
+import { failureOfAnswer, type Answer, type HeldRequest } from "./held.ts";
+import type { ProxyOptions } from "./options.ts";
 import type { Upstream } from "./upstream.ts";
 
 /** How long a call after the response still finds its transaction. */
 const KEPT_MS = 60_000;
 /** How long a client's response waits for the application's work on it. */
 const PENDING_MS = 5_000;
+const APPLICATION = "The application";
 const OF_TRACE = /^trace(?:parent|state)$/i;
 
 /** What the runs of one request share, and pass on to their calls. */
@@ -33,6 +42,10 @@ export interface CallBudget {
   /** On the clock of `performance.now()`. */
   readonly deadlineMs: number;
   readonly trace: TraceContext | undefined;
+  /** Whether the transaction has an idempotency key. */
+  readonly isKeyed: boolean;
+  /** The statuses that the request's caller has named in Nemcon-Accept. */
+  readonly accepted: readonly number[];
 }
 
 export class Run {
@@ -42,6 +55,13 @@ export class Run {
   readonly calls: Promise<unknown>[] = [];
   /** Why the run must not commit, also where the coordinator can't know that. */
   failure: FailedCall | null = null;
+  /** The first call that was refused. It only marks the run, so the application can still answer with its own failure. */
+  refusal: FailedCall | null = null;
+  /** Whether a call that may write has been sent. */
+  hasWritingCall = false;
+  /** What the application or a callee has done that no rollback undoes, so that the request must not run again; null: nothing. */
+  once: string | null = null;
+  readonly repeats = new CallRepeats();
   /** null: the application has not answered. */
   answer: Answer | null = null;
   /** Why there is no answer; null: there is one, or nothing was sent. */
@@ -52,12 +72,17 @@ export class Run {
   readonly isOwn: boolean;
   /** The application's work that waits for the fate of the response, such as saving a session. */
   readonly pending: PendingWork[] = [];
-  private readonly budget: CallBudget;
+  readonly budget: CallBudget;
 
   constructor(transaction: Run["transaction"], budget: CallBudget, isOwn: boolean) {
     this.transaction = transaction;
     this.budget = budget;
     this.isOwn = isOwn;
+  }
+
+  /** A connection to the database may have died alone. After three such reruns the client gets its 503. */
+  get wantsRerun(): boolean {
+    return this.repeats.wantsRerun || this.answer?.failure?.startsWith("RESOURCE_FAILED") === true;
   }
 
   /** Waits for the pending work, since a rerun or the client's next request reads what that work stores. */
@@ -70,14 +95,26 @@ export class Run {
     await Promise.race([done, sleep(PENDING_MS, undefined, { signal: limit.signal }).catch(() => undefined)]);
   }
 
+  /** As `ProvingBranch`, for a server behind the proxy. */
+  prove(
+    participant: string,
+    { origin }: Upstream,
+    ticket: string,
+    probe: () => Promise<Answer>,
+  ): Promise<Answer | null> {
+    return (this.transaction.on(participant) as Branch & ProvingBranch)[PROOFS](origin.origin, ticket, probe);
+  }
+
   /** @param isTraced whether the headers have a trace context that is to stay */
-  withTicket(headers: RawHeaders, ticket: string, isTraced: boolean): RawHeaders {
-    const { step, deadlineMs, trace } = this.budget;
+  withTicket(headers: RawHeaders, ticket: string, isTraced: boolean, accepted: readonly number[]): RawHeaders {
+    const { step, deadlineMs, trace, isKeyed } = this.budget;
     const progress = callHeader({
       step: step + this.calls.length,
       leftMs: Math.max(0, deadlineMs - performance.now()),
+      isKeyed,
     });
     const own = [TICKET_HEADER, ticket, CALL_HEADER, progress];
+    if (accepted.length > 0) own.push(ACCEPT_HEADER, accepted.join(", "));
     if (trace === undefined || isTraced) return [...headers, ...own];
     const state = trace.tracestate === undefined ? [] : ["tracestate", trace.tracestate];
     return [...without(headers, OF_TRACE), ...own, "traceparent", trace.traceparent, ...state];
@@ -95,8 +132,12 @@ export class Runs {
   private readonly application: Upstream;
   private readonly participant: string;
   private readonly client: Client;
+  private readonly needsProof: boolean;
+  private readonly callPorts: RawHeaders;
 
-  constructor(application: Upstream, participant: string, client: Client) {
+  constructor(application: Upstream, participant: string, client: Client, { callees, unprobed }: ProxyOptions) {
+    this.needsProof = !unprobed.includes(participant);
+    this.callPorts = callees.length === 0 ? [] : [CALL_PORTS_HEADER, callees.map(({ port }) => port).join(", ")];
     this.application = application;
     this.participant = participant;
     this.client = client;
@@ -111,14 +152,17 @@ export class Runs {
   async deliver(run: Run, held: HeldRequest, isRefusal: (status: number) => boolean = () => false): Promise<Answer> {
     const cancel = new AbortController();
     const work = async (ticket: string): Promise<Answer> => {
+      if (this.needsProof) await this.prove(run, held, ticket, cancel.signal);
       const answer = await this.exchange(run, held, ticket, cancel.signal);
+      run.once ??= answer.once ?? null;
       await Promise.all(run.calls);
       const { status, failure, rollback } = answer;
       // A handler's own rollback does not reach the services that it has called, so its response has to.
-      const isUndone = rollback === "always" || (run.calls.length > 0 && isFailure(answer));
+      const isUndone = rollback === "always" || (run.hasWritingCall && !isSuccess(answer, run.budget.accepted));
       if (failure !== undefined || status >= 500 || isUndone || isRefusal(status))
-        throw run.failure ?? failureOfAnswer("The application", answer);
-      if (run.failure !== null) throw run.failure;
+        throw run.failure ?? failureOfAnswer(APPLICATION, answer);
+      const cause = run.failure ?? run.refusal;
+      if (cause !== null) throw cause;
       return answer;
     };
     try {
@@ -146,11 +190,29 @@ export class Runs {
     return transaction === undefined ? null : decisionAtCoordinator(this.client, transaction);
   }
 
+  /** An application without its package would commit the request alone. @throws FailedCall */
+  private async prove(run: Run, { request }: HeldRequest, ticket: string, signal: AbortSignal): Promise<void> {
+    const probe = (): Promise<Answer> =>
+      this.application.probe(APPLICATION, request, headersForApplication(request, NO_TRANSACTION), signal);
+    const answer = await run.prove(this.participant, this.application, ticket, probe).catch((thrown: unknown) => {
+      if (thrown instanceof FailedCall && !signal.aborted) run.unanswered = thrown;
+      throw thrown;
+    });
+    if (answer === null) return;
+    if (standsForCall(answer)) run.answer = answer;
+    run.failure =
+      answer.status >= 500 && standsForCall(answer)
+        ? failureOfAnswer(APPLICATION, answer)
+        : unproven("The request", answer, `--no-probe ${this.participant}`);
+    throw run.failure;
+  }
+
   private async exchange(run: Run, held: HeldRequest, ticket: string, signal: AbortSignal): Promise<Answer> {
-    const headers = run.withTicket(headersForApplication(held.request, run.context), ticket, false);
+    const plain = [...headersForApplication(held.request, run.context), ...this.callPorts];
+    const headers = run.withTicket(plain, ticket, false, run.budget.accepted);
     this.open.set(run.context, run);
     try {
-      run.answer = await this.application.exchange("The application", held, headers, signal);
+      run.answer = await this.application.exchange(APPLICATION, held, headers, signal);
       return run.answer;
     } catch (thrown) {
       if (thrown instanceof FailedCall && !signal.aborted) run.unanswered = thrown;

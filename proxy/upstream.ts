@@ -3,9 +3,9 @@
 import type * as http from "node:http";
 import type { Agent, ClientRequest, IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
-import { refusal, RETRY_SOON, takesKey, type WholeResponse } from "../orm/request-rules.ts";
+import { hasGraphqlErrors, refusal, RETRY_SOON, type WholeResponse } from "../orm/request-rules.ts";
 import { sharedLookup } from "../runtime/dns/index.ts";
-import { ACCIDENT, FailedCall, FAILURE_HEADER, ROLLBACK_HEADER } from "../runtime/values/index.ts";
+import { ACCIDENT, answerOf, FailedCall, mayWrite, OF_BODY, PROBE, TICKET_HEADER } from "../runtime/values/index.ts";
 import { noteStreamed } from "./buffers.ts";
 import {
   expectsContinue,
@@ -16,7 +16,7 @@ import {
   without,
   type RawHeaders,
 } from "./headers.ts";
-import { send, type Answer, type HeldRequest } from "./held.ts";
+import { send, type Answer } from "./held.ts";
 import { LIBRARY_HEADER } from "./libraries.ts";
 
 /** An idle connection is closed before common servers close it, which they do after two seconds or more. */
@@ -35,8 +35,13 @@ export interface UpstreamOptions {
   readonly onUnanswered: OnUnanswered;
   /** Hears the header Nemcon-Library of a held response. */
   readonly onLibrary: (library: string) => void;
-  /** @returns a further cookie for a response; null: none */
-  readonly cookieFor?: (request: IncomingMessage, answer: IncomingMessage) => string | null;
+}
+
+type RequestLine = Pick<IncomingMessage, "method" | "url">;
+
+interface Sent {
+  readonly request: RequestLine;
+  readonly body: Buffer;
 }
 
 /** A held response is longer than the limit. */
@@ -64,7 +69,7 @@ export class Upstream {
     const { "content-length": length = "0", "transfer-encoding": encoding } = request.headers;
     const hasBody = length !== "0" || encoding !== undefined;
     // Node would send the missing body in chunks, which many servers of PHP and Python refuse.
-    if (!hasBody && takesKey(request.method ?? "") && !("content-length" in request.headers))
+    if (!hasBody && mayWrite(request.method ?? "") && !("content-length" in request.headers))
       headers.push("Content-Length", "0");
     const waitsForContinue = hasBody && expectsContinue(request);
     if (waitsForContinue) headers.push("Expect", "100-continue");
@@ -82,7 +87,7 @@ export class Upstream {
     });
     onward.on("response", (answer) => {
       try {
-        passHead(answer, this.headersFor(request, answer), response);
+        passHead(answer, headersForClient(answer), response);
       } catch (thrown) {
         // Node parses some heads that it does not send, such as one with a status below 100.
         response.statusMessage = "";
@@ -96,7 +101,7 @@ export class Upstream {
     });
     onward.on("error", (error) => {
       if (response.headersSent || response.destroyed) return;
-      if (isStale(onward, error) && !hasBody && !takesKey(request.method ?? ""))
+      if (isStale(onward, error) && !hasBody && !mayWrite(request.method ?? ""))
         this.stream(request, given, response, true);
       else refuse(error);
     });
@@ -135,10 +140,10 @@ export class Upstream {
    *
    * @param name of the call, for errors @throws FailedCall
    */
-  exchange(name: string, held: HeldRequest, headers: RawHeaders, signal: AbortSignal): Promise<Answer> {
+  exchange(name: string, held: Sent, headers: RawHeaders, signal: AbortSignal): Promise<Answer> {
     const { request, body } = held;
     const { maxBytes } = this.options;
-    const length = body.length > 0 || takesKey(request.method ?? "") ? ["Content-Length", String(body.length)] : [];
+    const length = body.length > 0 || mayWrite(request.method ?? "") ? ["Content-Length", String(body.length)] : [];
     return new Promise((resolve, reject) => {
       const onward = this.open(request, [...without(headers, FRAMING), ...length], { signal });
       const fail = (error: Error): void => reject(FailedCall.unanswered(name, error));
@@ -154,9 +159,7 @@ export class Upstream {
         if (library !== undefined) this.options.onLibrary(library);
         const chunks: Buffer[] = [];
         let bytes = 0;
-        answer
-          .on("error", fail)
-          .on("end", () => resolve(answerOf(answer, this.headersFor(request, answer), Buffer.concat(chunks))));
+        answer.on("error", fail).on("end", () => resolve(wholeAnswerOf(answer, Buffer.concat(chunks))));
         answer.on("data", (chunk: Buffer) => {
           bytes += chunk.length;
           chunks.push(chunk);
@@ -172,17 +175,19 @@ export class Upstream {
     });
   }
 
+  /** Asks whether the server joins, by the same request without its body. @throws FailedCall */
+  async probe(name: string, { url }: RequestLine, headers: RawHeaders, signal: AbortSignal): Promise<Answer> {
+    const head = { request: { method: "HEAD", url }, body: Buffer.alloc(0) };
+    const answer = await this.exchange(name, head, [...without(headers, OF_BODY), TICKET_HEADER, PROBE], signal);
+    return { ...answer, headers: answer.headers.filter(([header]) => !OF_BODY.test(header)) };
+  }
+
   close(): void {
     this.agent.destroy();
   }
 
-  private headersFor(request: IncomingMessage, answer: IncomingMessage): RawHeaders {
-    const cookie = this.options.cookieFor?.(request, answer) ?? null;
-    return cookie === null ? headersForClient(answer) : [...headersForClient(answer), "Set-Cookie", cookie];
-  }
-
   private open(
-    { method, url: path }: IncomingMessage,
+    { method, url: path }: RequestLine,
     headers: RawHeaders,
     more: Pick<http.RequestOptions, "agent" | "signal"> = {},
   ): ClientRequest {
@@ -246,10 +251,12 @@ function passHead(answer: IncomingMessage, headers: RawHeaders, response: Server
   if (!("content-length" in answer.headers) && answer.readableLength === 0) response.write("", "latin1");
 }
 
-function answerOf(answer: IncomingMessage, raw: RawHeaders, body: Buffer): Answer {
+/** The proxy has the whole body, so no package has to look for GraphQL's errors. */
+function wholeAnswerOf(answer: IncomingMessage, body: Buffer): Answer {
+  const raw = headersForClient(answer);
   const headers = raw.flatMap((name, at) => (at % 2 === 0 ? [[name.toLowerCase(), raw[at + 1] ?? ""] as const] : []));
-  const said = headerOf(answer, ROLLBACK_HEADER);
-  // A value that is not known must not commit.
-  const rollback = said === undefined || said === "after-call" ? said : "always";
-  return { status: answer.statusCode ?? 502, headers, body, failure: headerOf(answer, FAILURE_HEADER), rollback };
+  const header = (name: string): string => headerOf(answer, name) ?? "";
+  const said = answerOf(answer.statusCode ?? 502, header);
+  const hasErrors = said.status < 400 && hasGraphqlErrors({ status: said.status, header, bytes: () => body });
+  return { ...said, rollback: said.rollback ?? (hasErrors ? "after-call" : undefined), headers, body };
 }

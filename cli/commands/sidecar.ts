@@ -80,6 +80,16 @@ export function define(command: Command, shell: Shell): void {
       "with --proxy: pass the application's calls at this loopback port to a service, which joins their transaction; may be repeated",
       repeated,
     )
+    .addOption(
+      // Commander would take this flag for the negation of --probe.
+      Object.assign(
+        new Option(
+          "--no-probe <participant>",
+          "with --proxy: send this participant's service a ticket without the proof that it joins; may be repeated",
+        ).argParser(repeated),
+        { negate: false },
+      ),
+    )
     .option(
       "--atomic-at-once <number>",
       `begin at most this many transactions at once; keep it below the application's workers (default: ${proxyDefaults.atOnce})`,
@@ -96,7 +106,7 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--key-tenant <header>",
-      `the header that tells tenants' keys apart, or none if several host names lead to one tenant (default: ${proxyDefaults.keyTenant})`,
+      "the header that tells tenants' keys apart, such as Host, or none if a retry under another host name may read the response",
     );
   withConfigOptions(command, "participant", usual).action(async (words: string[]) => {
     const { local, subscribe = [], subscribeAtOnce: atOnce, subscribeParking: parking } = command.opts<OwnOptions>();

@@ -77,6 +77,7 @@ type Operations = readonly BranchOperation[] | Uint8Array;
 
 const NO_WORK = packWork([]);
 const KEY_AHEAD_MS = 86_400_000;
+const NOT_BEGUN = { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0 };
 const PAGE = 100;
 const DEFAULT_READ_MS = 10_000;
 /** The caller is answered this much before its deadline, if it has one. */
@@ -153,16 +154,33 @@ export class LocalTransactions implements TransactionService {
   }
 
   async begin(caller: Caller, request: BeginRequest): Promise<Begun> {
-    const { protocol, openTimeoutMs: openMs, key, keyAt = "", defaultKeyAt = "", tickets: invited, ...rest } = request;
+    const {
+      protocol,
+      openTimeoutMs: openMs,
+      key,
+      keyAt = "",
+      defaultKeyAt = "",
+      tickets: invited,
+      lookUp,
+      ...rest
+    } = request;
     const sender = this.senderOf(caller);
     const home = keyAt === "" && defaultKeyAt !== "" ? { keyAt: defaultKeyAt, isDefaultHome: true } : { keyAt };
     checkKeyHome(key, home.keyAt);
     const ownKey = key === "" ? null : keyOf({ caller: sender.identity }, key);
+    if (ownKey !== null && home.keyAt === "")
+      throw new NemconError(
+        "INVALID_REQUEST",
+        "An idempotency key needs keyAt here, since a repeat may change other participants. Name the participant that is to store the key.",
+      );
+    if (ownKey !== null && lookUp === true) {
+      const used = await this.coordinator.interactiveCalls.keys.lookUp(ownKey, home.keyAt, sender);
+      return { ...NOT_BEGUN, used: used && outcomeIn(used), keyAt };
+    }
     const call = { ...rest, openMs, key: ownKey, ...home, traceContext: caller.traceContext };
     const opened = await this.coordinator.interactiveCalls.begin(sender, protocol, call, invited);
     const hint = this.options.isBesideParticipants?.() === true && { isBesideParticipants: true };
-    if (opened.kind === "key")
-      return { transaction: "", protocol: "", idleTimeoutMs: 0, began: 0, used: outcomeIn(opened), ...hint };
+    if (opened.kind === "key") return { ...NOT_BEGUN, used: outcomeIn(opened), ...hint };
     const { id: transaction, idleMs: idleTimeoutMs, began, tickets, awaitingClosing = [] } = opened;
     const begun = {
       transaction,
@@ -357,6 +375,11 @@ function keyOf({ caller }: Pick<TransactionKey, "caller">, key: string): Transac
     throw new NemconError(
       "INVALID_REQUEST",
       `The idempotency key has ${key.length} characters, and it may have at most ${limits.keyLength}. Send a hash of it.`,
+    );
+  if (/\bundefined$/.test(key))
+    throw new NemconError(
+      "INVALID_REQUEST",
+      `The idempotency key ends with "undefined", so different requests would share it. Check the id from which it is made.`,
     );
   // A participant keeps such a key until the time that it names.
   const madeMs = timeOfKey(key) ?? 0;

@@ -29,7 +29,7 @@ export interface AtomicRequestsOptions extends RequestTransactionOptions {
 
 export interface IdempotencyOptions extends RequestTransactionOptions {
   /**
-   * Says whose request this is: a verified identity, or the credential itself. A replay passes no later authentication.
+   * Says whose request this is: a verified identity, which stays the same when a token is renewed. A replay passes no later authentication.
    * Without a user the request gets a 401. false: this request ignores its header.
    *
    * @param request the middleware's first argument: the framework's request, or the context of Koa or Hono
@@ -40,13 +40,20 @@ export interface IdempotencyOptions extends RequestTransactionOptions {
   readonly maxBodyBytes?: number | undefined;
 }
 
+/** An entry of the option `services`. */
+export interface ServiceOptions {
+  readonly participant: string;
+  /** false: the service does not have to prove that it joins (docs/use/calls.md#the-probe). Default true. */
+  readonly probe?: boolean | undefined;
+}
+
 export interface EnlistOptions {
   /** From `connect`. Needed for `transact`, `services`, a second pool and the route `branch`. */
   readonly client?: Client | undefined;
   /** The participant of this pool's database. */
   readonly participant?: string | undefined;
   /** The origins or path prefixes to which calls carry the transaction on, each with its participant (docs/use/calls.md). */
-  readonly services?: Readonly<Record<string, string>> | undefined;
+  readonly services?: Readonly<Record<string, string | ServiceOptions>> | undefined;
   /** The module `@grpc/grpc-js`. Needed only if Node does not load it itself, as in a bundle or under Jest. */
   readonly grpc?: { readonly Channel: object } | undefined;
   /** `own`: statements run on a connection of the pool. `branch`: they run at the participant. Default for pg: as the ticket says. */
@@ -55,7 +62,7 @@ export interface EnlistOptions {
   readonly isolation?: IsolationName | undefined;
   /** false: a request may overwrite a row that an undecided transaction has changed since the request read it. */
   readonly guard?: boolean | undefined;
-  /** Says whether a response with a status below 500 rolls its joined request back. See `hasGraphqlErrors`. */
+  /** Says whether a response with a status below 500 rolls its joined request back. */
   readonly rollbackIf?: ((response: JoinedResponse) => boolean) | undefined;
   /** Makes the middleware honour the header Idempotency-Key (docs/use/keys.md). */
   readonly idempotency?: IdempotencyOptions | undefined;
@@ -141,6 +148,13 @@ export function checkOptions(options: EnlistOptions): void {
   if (options.participant !== undefined) checkName(options.participant, "The option participant");
   if (options.services !== undefined && options.client === undefined)
     throw invalid("The option services needs the option client, which gets the tickets for the calls.");
+}
+
+/** @throws NemconError INVALID_REQUEST */
+export function serviceOptionsOf(given: string | ServiceOptions): ServiceOptions {
+  if (typeof given !== "object" || given === null) return { participant: given };
+  checkEach("an entry of services", given, { participant: CHECKS.participant, probe: CHECKS.guard });
+  return given;
 }
 
 export function invalid(message: string): NemconError {

@@ -51,7 +51,11 @@ export class TableWork extends LockedRows {
 
   /** What the key's transaction has done here; null: none has committed. The key is this branch's from now on, or shared. */
   keyed({ caller, key }: TransactionKey, mode: RowLock["mode"]): ValuesOf<"keys"> | null {
-    return this.read("keys", { caller, key }, mode);
+    // A caller may have got its name between a request and its retry, as when TLS is turned on.
+    return (
+      this.read("keys", { caller, key }, mode) ??
+      (caller === "" ? null : this.read("keys", { caller: "", key }, "share"))
+    );
   }
 
   private lease({ lock, holder, keepMs, token }: LeaseOperation): OperationResult | RefusedOperation {

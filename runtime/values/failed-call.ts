@@ -41,7 +41,7 @@ export class FailedCall extends Error {
 
   /** @param status of HTTP, or the name of gRPC's code @param header the response's Nemcon-Failure */
   static answered(call: string, status: number | string, header: unknown, cause?: unknown): FailedCall {
-    const said = typeof header === "string" ? header.slice(0, HEADER_LENGTH).replaceAll(/[^ -~]/g, "?") : "";
+    const said = typeof header === "string" ? printable(header) : "";
     const text = `${call} answered ${status}${said === "" ? "." : `: ${said}`}`;
     const failure = new FailedCall(reportsConflict(said) ? `CONFLICT ${text}` : text, { cause });
     failure.isOverloaded = said.startsWith("OVERLOADED ");
@@ -55,6 +55,11 @@ export class FailedCall extends Error {
     failure.isUnavailable = UNREACHED.test(String(code));
     return failure;
   }
+}
+
+/** A text as the value of one of nemcon's headers. */
+export function printable(text: string): string {
+  return text.slice(0, HEADER_LENGTH).replaceAll(/[^ -~]/g, "?");
 }
 
 /** Leaves out credentials and the query, since an abort's detail is stored and other callers can read it. */

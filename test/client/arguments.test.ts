@@ -49,7 +49,7 @@ test.each<[what: string, call: () => Promise<unknown>, message: RegExp]>([
     /delayMs/,
   ],
   ["a controller as signal", () => unchecked.submit({ branches, signal: new AbortController() }), /controller\.signal/],
-  ["a consumer without options", () => unchecked.consume("orders", handler), /option at/],
+  ["a consumer without options", () => unchecked.consume("orders", handler), /takes an object.* at, as/],
   ["a consumer without a name", () => unchecked.consume("orders", { at: "shop" }, handler), /option as/],
   [
     "a lock without a function",

@@ -119,7 +119,7 @@ describe("tickets that come with the begin", () => {
     },
   );
 
-  test.for([{}, { keyAt: "a" }])("let two runs with one key commit once: %j", async (home) => {
+  test.for([{ keyAt: "a" }, { keyAt: "b" }])("let two runs with one key commit once: %j", async (home) => {
     const { cluster, client, callBoth, entries } = await shop();
     const run = () => client.transact(async (tx) => (await callBoth(tx), tx.id), { ...BOTH, key: "k", ...home });
     const [first, second] = await cluster.until(Promise.all([run(), run()]));
@@ -155,7 +155,7 @@ describe("spares", () => {
     expect(await rush()).toContain((await order()).transaction);
   });
 
-  test.for([{ key: "k" }, { protocol: "3pc" }, { timeoutMs: 20_000 }, { tickets: ["b", "a"] }])(
+  test.for([{ key: "k", keyAt: "a" }, { protocol: "3pc" }, { timeoutMs: 20_000 }, { tickets: ["b", "a"] }])(
     "serve no call with %j",
     async (more) => {
       const { order, rush } = await shop();

@@ -46,10 +46,13 @@ async function calling({ hasCommitted = false } = {}) {
   const callee: Callee = {
     isInvited: (header) => header === "own",
     refuse: (why) => (events.push("refused"), new Error(why)),
-    call: async (send) => {
+    call: async (call) => {
       await turns();
       try {
-        await Promise.race([send(hasCommitted ? null : `t${(count += 1)}`), deadline.promise]);
+        await Promise.race([
+          call.send(hasCommitted ? null : { "Nemcon-Ticket": `t${(count += 1)}` }, () => undefined),
+          deadline.promise,
+        ]);
         events.push("served");
       } catch (thrown) {
         await hooks.whileAborting();

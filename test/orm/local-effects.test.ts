@@ -1,13 +1,14 @@
 /** Which effects a local transaction's savepoints undo. */
 
+import { AsyncResource } from "node:async_hooks";
 import { expect, test } from "vitest";
+import { markSender } from "../../orm/enlist/effects/local-context.ts";
 import { LocalEffects } from "../../orm/enlist/effects/local-effects.ts";
 
 const ACTIONS = { "+": "set", "-": "release", "<": "rollback" } as const;
 
 /** A digit is an effect, and 0 an ambiguous one. `+a`, `-a` and `<a` set, release and roll back to the savepoint a. */
-function survivorsOf(steps: string): string {
-  const local = new LocalEffects();
+function survivorsOf(steps: string, local: LocalEffects): string {
   const effects = [];
   for (const step of steps.split(" ")) {
     const action = ACTIONS[step[0] as keyof typeof ACTIONS];
@@ -32,5 +33,12 @@ test.for([
   ["+ 1 + <", "refused"],
   ["+a <b 1 -b", "1"],
 ])("%s leaves %s", ([steps, survivors]) => {
-  expect(survivorsOf(steps!)).toBe(survivors);
+  // A resource of its own keeps the mark from the code of other tests.
+  expect(new AsyncResource("marked").runInAsyncScope(() => survivorsOf(steps!, new LocalEffects(markSender())))).toBe(
+    survivors,
+  );
+});
+
+test("a rollback is refused if an effect's code is not known to be that of the transaction", () => {
+  expect(survivorsOf("+a 1 <a", new LocalEffects())).toBe("refused");
 });

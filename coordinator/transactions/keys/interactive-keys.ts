@@ -98,6 +98,12 @@ export class InteractiveKeys {
     return used && this.committedWith(used, caller);
   }
 
+  /** Asks for a key without taking it. @returns null: it is not used @throws NemconError if that is not known in time */
+  async lookUp(key: TransactionKey, home: NodeId, caller: Waiting): Promise<KeyOutcome | null> {
+    const used = await this.recall(key, [home], caller);
+    return used && this.committedWith(used, caller);
+  }
+
   /**
    * Locks the key at its home for a new transaction, so that no other run with it begins meanwhile.
    *

@@ -95,6 +95,11 @@ export class Tickets {
     return this.bySession.has(session);
   }
 
+  /** A ticket's text. `testCluster` replaces this method for its stubs. */
+  draw(session: Session, _participant: NodeId, isShared: boolean): string {
+    return newTicket(session.id, isShared);
+  }
+
   /** Makes a ticket. @returns it as the result of the operation @throws NemconError */
   async give(session: Session, participant: NodeId, timeoutMs: number, giver: string): Promise<ExecutedWork> {
     const all = this.bySession.get(session) ?? new Map<string, GivenTicket>();
@@ -103,7 +108,7 @@ export class Tickets {
       throw new NemconError("TOO_MANY_OPERATIONS", `${session.id} has ${all.size} tickets, and may have no more.`);
     // A transaction whose last work is in flight takes no ticket, which only the request to the participant finds.
     const isShared = this.sharing.has(session, participant) && !session.isEnding;
-    const text = newTicket(session.id, isShared);
+    const text = this.draw(session, participant, isShared);
     const hash = hashOfTicket(text);
     const number = 1 + [...all.values()].filter((other) => other.participant === participant).length;
     const unused = { state: "given", holder: "", joinsInSql: false, hasWorked: false } as const;

@@ -35,7 +35,7 @@ async function post<Answer>(team: keyof typeof urls, path: string, body: object)
   const request = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
   const response = await fetch(`${urls[team]}${path}`, request);
   const answer = await response.json();
-  // A 5xx has aborted the transaction already. A 4xx aborts it only because this throws.
+  // A refusal rolls the transaction back in any case. This gives it an error of the shop's own.
   if (!response.ok) throw new Refusal(`${team}: ${(answer as { error: string }).error}`);
   return answer as Answer;
 }

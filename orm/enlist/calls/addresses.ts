@@ -14,6 +14,7 @@ export interface ServiceAddress {
 }
 
 const LOOPBACK = /^(localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1\])$/;
+const IN_CLUSTER = /^([^.]+)\.[^.]+\.svc$/;
 
 /** @throws NemconError INVALID_REQUEST */
 export function checkedAddress(text: string): ServiceAddress {
@@ -48,8 +49,18 @@ export function covers(named: ServiceAddress, called: ServiceAddress): boolean {
 
 /** Whether the call may reach the named service, under another spelling or path. */
 export function resembles(named: ServiceAddress, called: ServiceAddress): boolean {
-  const isSameHost = named.host === called.host || (LOOPBACK.test(named.host) && LOOPBACK.test(called.host));
+  const [one, other] = [plainHost(named.host), plainHost(called.host)];
+  // Within its namespace, a service of Kubernetes also has its first label for a name.
+  const isSameHost = one === other || one === IN_CLUSTER.exec(other)?.[1] || other === IN_CLUSTER.exec(one)?.[1];
   return isSameHost && (named.port === called.port || portOf(named) === portOf(called));
+}
+
+export function isLoopback(host: string): boolean {
+  return LOOPBACK.test(host);
+}
+
+function plainHost(host: string): string {
+  return isLoopback(host) ? "localhost" : host.replace(/\.$|(?<=\.svc)\.cluster\.local\.?$/, "");
 }
 
 function portOf({ protocol, port }: ServiceAddress): string {

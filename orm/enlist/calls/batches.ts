@@ -1,15 +1,13 @@
-/** Warns of clients that send several calls in one request, since that request carries the ticket of only one caller. */
+/** Recognizes clients that send several calls in one request, which could carry the ticket of only one caller. */
 
 import { propertyOf } from "../../properties.ts";
-import { warnOnce } from "../../warnings.ts";
 
-/** A batch of one call counts too, so that a test with one request at a time shows the warning. */
-export function warnOfBatch(url: URL, body: unknown): void {
-  if (url.searchParams.get("batch") !== "1" && !isListOfCalls(body)) return;
-  warnOnce(
-    "NEMCON_BATCHED_CALL",
-    `A call to ${url.origin} is a batch. If requests share the batching client, their calls run in each other's transactions. Turn batching off: in tRPC, use httpLink in place of httpBatchLink (docs/reference/joined-requests.md).`,
-  );
+export const BATCH =
+  "is a batch, whose calls may belong to other transactions. Turn batching off: in tRPC, use httpLink in place of httpBatchLink. Send a batch of one transaction's own calls by invite.";
+
+/** A batch of one call counts too, so that a test with one request at a time meets the refusal. */
+export function isBatch(url: URL, body: unknown): boolean {
+  return url.searchParams.get("batch") === "1" || isListOfCalls(body);
 }
 
 /** GraphQL and JSON-RPC send a batch as a JSON array. */

@@ -5,30 +5,35 @@
 
 import { AsyncResource } from "node:async_hooks";
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { FailedCall, FAILURE_HEADER, PART_HEADER } from "../../../runtime/values/index.ts";
-import { isFailedCall, type OnHead } from "./ports.ts";
+import { answerOf, FailedCall, isFailedCall, PART_HEADER, type CallAnswer } from "../../../runtime/values/index.ts";
+import type { OnAnswer } from "./ports.ts";
 
 type RequestEvent = [name: string | symbol, ...values: unknown[]];
 
+export function answerIn({ statusCode = 0, headers }: IncomingMessage): CallAnswer {
+  return answerOf(statusCode, (name) => headers[name]);
+}
+
 export class HttpAnswer {
-  private readonly answer = Promise.withResolvers<number>();
-  /** Resolves with the status. Rejects with a FailedCall for a 5xx status or no answer. */
-  readonly succeeded = this.answer.promise;
+  private readonly answer = Promise.withResolvers<void>();
   private readonly request: ClientRequest;
   private readonly call: string;
   private readonly emit: (...event: RequestEvent) => boolean;
-  onHead: OnHead | undefined;
+  private onAnswer: OnAnswer | undefined;
   private state: "unwatched" | "waiting" | "failing" = "unwatched";
+  /** Whether the application has got another response, so that the request's own end is no error. */
+  private isReplaced = false;
   private readonly held: RequestEvent[] = [];
 
   /** Replaces `emit`, since a listener would change what Node does with a response or an error that nobody takes. */
   constructor(request: ClientRequest, call: string) {
     this.request = request;
     this.call = call;
-    this.succeeded.catch(() => undefined);
+    this.answer.promise.catch(() => undefined);
     // A listener that follows a redirect has to run in this scope, whoever has opened the socket.
     this.emit = AsyncResource.bind(request.emit.bind(request));
     request.emit = (...event: RequestEvent): boolean => {
+      if (this.isReplaced && event[0] === "error") return true;
       if (this.state === "waiting") this.examine(event);
       if (this.state !== "failing") return this.emit(...event);
       this.held.push(event);
@@ -43,15 +48,30 @@ export class HttpAnswer {
     called.catch((error: Error) => process.nextTick(() => this.onAborted(error)));
   }
 
+  /** To be called before the request is sent. @throws FailedCall for a 5xx status or no answer */
+  expect(onAnswer: OnAnswer): Promise<void> {
+    this.onAnswer = onAnswer;
+    return this.answer.promise;
+  }
+
+  /** Answers the request, of which nothing was sent, with the response to another one. @throws as `expect` */
+  replaceBy(response: IncomingMessage, onAnswer: OnAnswer): Promise<void> {
+    const answered = this.expect(onAnswer);
+    this.isReplaced = true;
+    response.once("close", () => this.request.destroy());
+    if (!this.request.emit("response", response)) response.resume();
+    return answered;
+  }
+
   private examine([name, value]: RequestEvent): void {
     if (name === "error" || name === "close") return this.fail(FailedCall.unanswered(this.call, value));
     if (name !== "response" && name !== "upgrade") return;
-    const { statusCode = 0, headers } = value as IncomingMessage;
-    this.onHead?.(headers[PART_HEADER.toLowerCase()]);
-    const failure = headers[FAILURE_HEADER.toLowerCase()];
-    if (isFailedCall(statusCode, failure)) return this.fail(FailedCall.answered(this.call, statusCode, failure));
+    const response = value as IncomingMessage;
+    const answer = answerIn(response);
+    this.onAnswer?.(answer, response.headers[PART_HEADER.toLowerCase()]);
+    if (isFailedCall(answer)) return this.fail(FailedCall.answered(this.call, answer.status, answer.failure));
     this.state = "unwatched";
-    this.answer.resolve(statusCode);
+    this.answer.resolve();
   }
 
   private fail(failure: FailedCall): void {

@@ -4,65 +4,74 @@
  */
 
 import { subscribe } from "node:diagnostics_channel";
-import { Agent, type ClientRequest, type RequestOptions } from "node:http";
-import { isUint8Array } from "node:util/types";
-import { CALL_HEADER, describeCall, TICKET_HEADER } from "../../../runtime/values/index.ts";
-import { warnOfBatch } from "./batches.ts";
-import { digestOf, type CallContent } from "./content.ts";
-import { HttpAnswer } from "./http-answer.ts";
-import type { Callee, CurrentCallees, OnHead } from "./ports.ts";
+import { Agent, ClientRequest, type IncomingMessage, type RequestOptions } from "node:http";
+import {
+  ACCEPT_HEADER,
+  describeCall,
+  FailedCall,
+  OF_BODY,
+  PROBE,
+  standsForCall,
+  TICKET_HEADER,
+} from "../../../runtime/values/index.ts";
+import { withoutContext } from "../core/context.ts";
+import { isBatch } from "./batches.ts";
+import { answerIn, HttpAnswer } from "./http-answer.ts";
+import type { Callee, CurrentCallees } from "./ports.ts";
 
 type Method = (...given: unknown[]) => unknown;
 type AddRequest = (this: Agent, request: ClientRequest, options: RequestOptions, ...rest: unknown[]) => void;
 
-/** What the application has written while its request waits for a ticket. */
-interface HeldBody {
-  readonly chunks: (string | Uint8Array)[];
-  hasEnded: boolean;
-}
-
-/** Only a request's agent is told the port, and a forwarded Host header names another one. */
-const ports = new WeakMap<ClientRequest, RequestOptions["port"]>();
+/** Only a request's agent is told its port and its options for TLS, and a forwarded Host header names another port. */
+const optionsByRequest = new WeakMap<ClientRequest, RequestOptions>();
 
 export function interceptHttp(currentCallees: CurrentCallees): void {
   const agents = Agent.prototype as Agent & { addRequest: AddRequest };
   const { addRequest } = agents;
   agents.addRequest = function (request, options, ...rest) {
-    if (currentCallees() !== null) ports.set(request, options.port);
+    if (currentCallees() !== null) optionsByRequest.set(request, options);
     addRequest.call(this, request, options, ...rest);
   };
   subscribe("http.client.request.created", (message) => {
     const { request } = message as { readonly request: ClientRequest };
     const callees = currentCallees();
-    const url = callees && urlOf(request);
-    const callee = url && callees?.(url);
+    const url = callees && urlOfHttp(request);
+    const callee = url && callees?.(url, request.method);
     if (url && callee) carryTicket(request, url, callee);
   });
 }
 
-function urlOf(request: ClientRequest): URL | null {
+export function urlOfHttp(request: ClientRequest): URL | null {
   const { protocol, host, path } = request;
   // A request to a forward proxy has the whole URL as its path.
   if (!path.startsWith("/")) return URL.parse(path);
-  const port = ports.get(request) ?? /:(\d+)$/.exec(String(request.getHeader("host")))?.[1] ?? "";
+  const port = optionsByRequest.get(request)?.port ?? /:(\d+)$/.exec(String(request.getHeader("host")))?.[1] ?? "";
   return URL.parse(`${protocol}//${host.includes(":") ? `[${host}]` : host}:${port}${path}`);
 }
 
 function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   const call = describeCall(request.method, url);
   const answer = new HttpAnswer(request, call);
-  const start = (release: () => void, body: HeldBody): void => {
+  const start = (release: () => void, firstChunk: unknown): void => {
     if (request.destroyed || callee.isInvited(request.getHeader(TICKET_HEADER))) return release();
-    warnOfBatch(url, body.chunks[0]);
-    const send = (ticket: string | null, progress?: string, onHead?: OnHead): Promise<number> => {
-      answer.onHead = onHead;
-      if (ticket === null) request.removeHeader(TICKET_HEADER);
-      else request.setHeader(TICKET_HEADER, ticket);
-      if (progress !== undefined) request.setHeader(CALL_HEADER, progress);
-      release();
-      return answer.succeeded;
-    };
-    answer.follow(callee.call(send, call, () => contentOf(request, url, body), true));
+    let probed: IncomingMessage;
+    const called = callee.call({
+      name: call,
+      method: request.method,
+      accept: request.getHeader(ACCEPT_HEADER)?.toString(),
+      isBatch: isBatch(url, firstChunk),
+      mayEndEarly: true,
+      probe: async () => answerIn((probed = await withoutContext(() => probe(request, url, call)))),
+      answerAsProbed: (onAnswer) => answer.replaceBy(probed, onAnswer),
+      send: (own, onAnswer) => {
+        if (own === null) request.removeHeader(TICKET_HEADER);
+        for (const [name, value] of Object.entries(own ?? {})) request.setHeader(name, value);
+        const answered = answer.expect(onAnswer);
+        release();
+        return answered;
+      },
+    });
+    answer.follow(called);
   };
   if (!request.headersSent) return holdOutput(request, start);
   if (callee.isInvited(request.getHeader(TICKET_HEADER))) return;
@@ -70,23 +79,42 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   request.destroy(callee.refuse(why));
 }
 
-function contentOf(request: ClientRequest, url: URL, { chunks, hasEnded }: HeldBody): CallContent {
-  const headers = request.getHeaders();
-  // axios ends a request only after its body has been sent.
-  const sizeBytes = chunks.reduce((sum, chunk) => sum + Buffer.byteLength(chunk), 0);
-  const isWhole = hasEnded || sizeBytes === Number(headers["content-length"]);
-  return { query: url.search, headers, bodyDigest: isWhole ? digestOf(chunks) : null };
+/**
+ * The request holds one of its agent's sockets, which may be the only one. So the probe has a connection of its own, which a
+ * copy of that agent opens.
+ */
+function probe(request: ClientRequest, url: URL, call: string): Promise<IncomingMessage> {
+  const { agent } = request as ClientRequest & { readonly agent?: Agent };
+  const unlimited = { maxSockets: Number.POSITIVE_INFINITY, maxTotalSockets: Number.POSITIVE_INFINITY };
+  const headers = Object.entries(request.getHeaders()).filter(([name]) => !OF_BODY.test(name));
+  const head = new ClientRequest({
+    port: url.port,
+    ...optionsByRequest.get(request),
+    protocol: request.protocol,
+    host: request.host,
+    path: request.path,
+    method: "HEAD",
+    headers: { ...Object.fromEntries(headers), [TICKET_HEADER.toLowerCase()]: PROBE },
+    agent: agent && (Object.assign(Object.create(agent), unlimited) as Agent),
+  });
+  request.once("close", () => head.destroy());
+  return new Promise((resolve, reject) => {
+    head.on("error", (error) => reject(FailedCall.unanswered(call, error)));
+    head.on("response", (response) => {
+      if (!standsForCall(answerIn(response))) response.resume();
+      resolve(response);
+    });
+    head.end();
+  });
 }
 
 /** Calls `start` when the headers would be sent, and holds all output, with backpressure, until it calls `release`. */
-function holdOutput(request: ClientRequest, start: (release: () => void, body: HeldBody) => void): void {
+function holdOutput(request: ClientRequest, start: (release: () => void, firstChunk: unknown) => void): void {
   let held: (() => unknown)[] | null = [];
   let owesDrain = false;
-  const body: HeldBody = { chunks: [], hasEnded: false };
   const release = (): void => {
     const steps = held ?? [];
     held = null;
-    body.chunks.length = 0;
     for (const step of steps) step();
     if (owesDrain && !request.writableNeedDrain && !request.writableEnded)
       process.nextTick(() => request.emit("drain"));
@@ -97,10 +125,7 @@ function holdOutput(request: ClientRequest, start: (release: () => void, body: H
     methods[name] = (...given) => {
       if (held === null) return plain(...given);
       owesDrain ||= name === "write";
-      const [chunk] = given;
-      if (typeof chunk === "string" || isUint8Array(chunk)) body.chunks.push(chunk);
-      body.hasEnded ||= name === "end";
-      if (held.push(() => plain(...given)) === 1) start(release, body);
+      if (held.push(() => plain(...given)) === 1) start(release, given[0]);
       return name === "write" ? false : request;
     };
   }

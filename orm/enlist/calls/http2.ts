@@ -24,7 +24,7 @@ export function interceptHttp2(currentCallees: CurrentCallees): void {
     if (callees === null) return request.call(this, given, options);
     const headers = inLowerCase(given ?? {});
     const url = urlOf(this, headers);
-    const callee = url && !isCallToNemcon(url.pathname) && callees(url);
+    const callee = url && !isCallToNemcon(url.pathname) && callees(url, headers[":method"] ?? "GET");
     if (!url || !callee || callee.isInvited(headers[TICKET_HEADER.toLowerCase()]))
       return request.call(this, given, options);
     const error = callee.refuse(`${describeCall(headers[":method"] ?? "GET", url)} can't carry a ticket: ${BY_HTTP2}`);

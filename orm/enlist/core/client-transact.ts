@@ -1,7 +1,6 @@
-/** Notices work in `client.transact` that only `service.transact` would put into the transaction. */
+/** Recognizes work in `client.transact` that only `service.transact` would put into the transaction. */
 
 import { transactChannel, type TransactRun } from "../../../runtime/values/index.ts";
-import { warnOnce } from "../../warnings.ts";
 import { currentContext, storage, type Unjoined, type WorkContext } from "./context.ts";
 
 interface InClientTransact extends Unjoined {
@@ -10,7 +9,7 @@ interface InClientTransact extends Unjoined {
 }
 
 export const CLIENT_TRANSACT =
-  "The work of client.transact or client.consume uses an enlisted pool or calls one of its services, outside that transaction: such writes stay after an abort. " +
+  "The work of client.transact or client.consume writes through an enlisted pool or one of its services, which would commit alone. " +
   "Call service.transact or service.consume instead, or use service.outside for work that is meant to commit alone.";
 
 export function watchClientTransact(): void {
@@ -39,8 +38,4 @@ function hasRun(context: WorkContext): context is InClientTransact {
 
 export function isInClientTransact(context: WorkContext): boolean {
   return hasRun(context) && !context.run.isOver;
-}
-
-export function warnOfClientTransact(): void {
-  warnOnce("NEMCON_CLIENT_TRANSACT", CLIENT_TRANSACT);
 }

@@ -1,6 +1,7 @@
 /** The response of a request whose part has failed. It replaces the handler's, and tells the caller the cause. */
 
 import { NemconError } from "../../../runtime/errors/index.ts";
+import { printable } from "../../../runtime/values/index.ts";
 import { propertyOf } from "../../properties.ts";
 import { warnOnce } from "../../warnings.ts";
 import { isOutage } from "./outage.ts";
@@ -12,7 +13,6 @@ export interface FailureResponse {
   readonly body: string;
 }
 
-const HEADER_LENGTH = 300;
 /** The reasons with which a database or a coordinator refuses a made-up ticket. */
 const OF_UNKNOWN_TICKET: ReadonlySet<string> = new Set([
   "TICKET_REFUSED",
@@ -34,6 +34,13 @@ export const PAST_PROXY = responseOf(
   500,
   "INVALID_REQUEST",
   "This call is made within a transaction, and has no ticket, so it would commit alone. Send it to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none.",
+);
+
+/** For a call whose key would be ignored, while no other key keeps its transaction from being repeated. */
+export const KEY_WITHOUT_HOLDER = responseOf(
+  500,
+  "INVALID_REQUEST",
+  "This call has an Idempotency-Key, and its transaction has none, so a repeat would take effect again. Give the key to the caller's transact, or leave the header out.",
 );
 
 export const handlerFailed = (): Error =>
@@ -61,7 +68,7 @@ export function isCancelled(failure: unknown): boolean {
 }
 
 function responseOf(status: number, reason: string, detail: string): FailureResponse {
-  const header = `${reason} ${detail}`.replaceAll(/[^ -~]/g, "?").slice(0, HEADER_LENGTH);
+  const header = printable(`${reason} ${detail}`);
   return {
     status,
     headers: { "content-type": "application/json", "nemcon-failure": header },

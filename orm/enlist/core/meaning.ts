@@ -1,8 +1,7 @@
 /** What a text means for its connection's transaction, as far as all dialects agree. */
 
 import type { StatementFacts } from "../../../runtime/sql/index.ts";
-import { propertyOf } from "../../properties.ts";
-import type { StatementMeaning } from "./ports.ts";
+import type { DriverStatement, StatementMeaning } from "./ports.ts";
 
 /** @param isReadOnly the access mode of a transaction whose text names none */
 export function meaningOfFacts({ controls, verbs, isQuery }: StatementFacts, isReadOnly = false): StatementMeaning {
@@ -12,9 +11,10 @@ export function meaningOfFacts({ controls, verbs, isQuery }: StatementFacts, isR
   return "isolation" in control ? { ...control, isReadOnly: control.isReadOnly ?? isReadOnly } : { kind: control.kind };
 }
 
-/** @param result as node-postgres or SQLite gives it. MySQL's packets are not read */
-export function mayHaveChanged({ verbs, isQuery, calls }: StatementFacts, result: unknown): boolean {
+/** A query counts if it calls a function that is not known to only read. */
+export function mayChangeData({ meaning, facts: { verbs, isQuery, calls } }: DriverStatement): boolean {
   if (isQuery) return calls.some((name) => name !== "set_config" && !/^pg_(try_)?advisory_/.test(name));
-  const hasNoRows = (propertyOf(result, "rowCount") ?? propertyOf(result, "changes")) === 0;
-  return !verbs.every((verb) => /^(SET|RESET|LOCK)$/.test(verb) || (hasNoRows && /^(UPDATE|DELETE)$/.test(verb)));
+  return (
+    (meaning.kind === "write" || meaning.kind === "refused") && !verbs.every((verb) => /^(SET|RESET|LOCK)$/.test(verb))
+  );
 }

@@ -16,7 +16,6 @@ interface UnsentMessage {
 const CALL_LIMIT = { messages: 100, characters: 16_384 };
 
 export class ScopeOutbox {
-  hasSent = false;
   private readonly messages: UnsentMessage[] = [];
 
   get isEmpty(): boolean {
@@ -29,7 +28,6 @@ export class ScopeOutbox {
 
   async flush(branchOf: (at: string, client: Client | undefined) => Promise<object>): Promise<void> {
     const kept = this.messages.splice(0).filter(({ effect }) => !effect.isUndone);
-    this.hasSent = kept.length > 0;
     for (const [at, all] of Map.groupBy(kept, (each) => each.at)) {
       const { [SEND_ALL]: sendAll } = (await branchOf(at, all[0]?.client)) as MessageSender;
       for (const some of inCalls(all)) await sendAll(some);

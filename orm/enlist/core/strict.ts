@@ -1,12 +1,13 @@
-/** The option `strict`: work that belongs to no request gets a connection on which the database refuses writes. */
+/** Connections that refuse writes: for the work of `client.transact`, and under the option `strict` for work of no request. */
 
-import { isInClientTransact, warnOfClientTransact } from "./client-transact.ts";
+import { CLIENT_TRANSACT, isInClientTransact } from "./client-transact.ts";
 import { withoutContext, type WorkContext } from "./context.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
+import { mayChangeData } from "./meaning.ts";
 import type { Loan, Lender, PoolDriver } from "./ports.ts";
 
 export const STRAY_WRITE =
-  "This write is outside any request in flight, so no transaction would cover it (the option strict of enlist). " +
+  "No transaction would cover this write, since it runs in client.transact, or under the option strict outside any request in flight. " +
   "In client.transact, call service.transact instead, and service.consume in place of client.consume. " +
   "If a shared queue runs it, bind the job with service.bind, and await it. If it is meant to commit alone, start it in service.outside.";
 
@@ -15,16 +16,22 @@ export function isStray(context: WorkContext): boolean {
   return context.kind === "scope" ? context.isClosed && context.failure === null : context.isOver;
 }
 
-/** To be called for each borrowed connection. It also warns of the work of `client.transact`. */
+/** To be called for each borrowed connection. */
 export function refusesWrites({ strict = false }: EnlistOptions, context: WorkContext): boolean {
-  if (!isInClientTransact(context)) return strict && isStray(context);
-  warnOfClientTransact();
-  return strict;
+  return isInClientTransact(context) || (strict && isStray(context));
 }
 
-export async function readOnlyLoan(lender: Lender, driver: PoolDriver): Promise<Loan> {
+/** @param isStrict whether the database refuses the writes. Otherwise their texts do, since a pooler would pass a setting on */
+export async function readOnlyLoan(lender: Lender, driver: PoolDriver, isStrict: boolean): Promise<Loan> {
   const connection = await withoutContext(() => lender.take());
   const give = (isBroken: boolean): void => withoutContext(() => lender.give(connection, isBroken));
+  if (!isStrict)
+    return {
+      connection,
+      run: (statement) =>
+        mayChangeData(statement) ? Promise.reject(invalid(CLIENT_TRANSACT)) : statement.runOn(connection),
+      release: give,
+    };
   await driver.setReadOnly(connection, true).catch((thrown: unknown) => {
     give(true);
     throw thrown;

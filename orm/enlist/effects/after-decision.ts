@@ -10,7 +10,8 @@ import { enclosingMarks } from "./local-context.ts";
 import { AMBIGUOUS_EFFECT } from "./local-effects.ts";
 
 type WorkOutcome = "committed" | "aborted";
-export type AfterDecision = (outcome: WorkOutcome) => unknown;
+/** `unknown`: the outcome can never be learned, as after `client.close()`. */
+export type AfterDecision = (outcome: WorkOutcome | "unknown") => unknown;
 
 /** The latest hook of each scope, for which the next one waits. */
 const lastHooks = new WeakMap<TransactionScope, Promise<void>>();
@@ -56,7 +57,7 @@ function follow(
 ): Promise<void> {
   const running = unjoined(async () => {
     try {
-      await work(scope === undefined || (await hasCommitted(scope, name)) ? "committed" : "aborted");
+      await work(scope === undefined ? "committed" : await outcomeOf(scope, name));
     } catch (thrown) {
       warnOnce("NEMCON_AFTER_DECISION", `The work of ${name} has failed: ${String(thrown)}`);
     }
@@ -64,13 +65,15 @@ function follow(
   return delayShutdown(pool, running);
 }
 
-/** The work runs even if the outcome can never be learned, since it may have to release a lock. */
-function hasCommitted(scope: TransactionScope, name: string): Promise<boolean> {
-  return scope.hasCommitted().catch((thrown: unknown) => {
-    warnOnce(
-      "NEMCON_DECISION_UNKNOWN",
-      `The work of ${name} is told "aborted", though ${scope.transactionId} may have committed: ${String(thrown)}`,
-    );
-    return false;
-  });
+function outcomeOf(scope: TransactionScope, name: string): Promise<WorkOutcome | "unknown"> {
+  return scope.hasCommitted().then(
+    (hasCommitted) => (hasCommitted ? "committed" : "aborted"),
+    (thrown: unknown) => {
+      warnOnce(
+        "NEMCON_DECISION_UNKNOWN",
+        `${name} can't learn whether ${scope.transactionId} has committed: ${String(thrown)}`,
+      );
+      return "unknown";
+    },
+  );
 }

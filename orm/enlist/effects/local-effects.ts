@@ -4,16 +4,12 @@
  */
 
 import type { StatementFacts } from "../../../runtime/sql/index.ts";
-import { warnOnce } from "../../warnings.ts";
 import { enclosingMarks, type LocalMark } from "./local-context.ts";
 import type { PendingEffect } from "../core/effect-ports.ts";
 import { currentBranch } from "./promise-branch.ts";
 
 export const AMBIGUOUS_EFFECT =
-  "A local transaction rolls back, and a message or after-commit work may belong to it or to other work that ran beside it. Around send, afterCommit and onAbort, run statements one at a time: use a loop in place of Promise.all.";
-
-const UNPROVEN =
-  "A local transaction has rolled back, which drops a message or after-commit work that began while it was open. nemcon can't tell whether that was its own: await all other work that sends before such a transaction begins.";
+  "A local transaction rolls back, and a message or after-commit work may belong to it or to other work that ran beside it. Around send, afterCommit and onAbort, run statements one at a time: use a loop in place of Promise.all. If the ORM hides its transactions, as Drizzle does, make these calls after the transaction.";
 
 export class LocalEffects {
   private readonly effects: PendingEffect[] = [];
@@ -22,9 +18,8 @@ export class LocalEffects {
   /** The paths of the effects that began in a branch of a Promise.all, which may have run beside the transaction. */
   private readonly branches = new Map<PendingEffect, string>();
   private controllingBranch = "";
-  /** The effects whose code lacks the mark. They are other work's if the mark has reached the code that rolls back. */
+  /** The effects whose code lacks the mark, and so may be other work. */
   private readonly unmarked = new Set<PendingEffect>();
-  private isControllerMarked = false;
 
   constructor(mark: LocalMark | null = null) {
     this.mark = mark;
@@ -50,7 +45,6 @@ export class LocalEffects {
 
   /** To be called by the code that sends a statement of transaction control. */
   noteController(): void {
-    this.isControllerMarked = this.isMarked;
     if (this.branches.size > 0) this.controllingBranch = currentBranch().path;
   }
 
@@ -73,10 +67,7 @@ export class LocalEffects {
   undo(from = 0): boolean {
     const undone = this.effects.splice(from);
     for (const effect of undone) effect.isUndone = true;
-    if (undone.some((effect) => effect.isAmbiguous || this.isOfOtherBranch(effect))) return false;
-    if (!undone.some((effect) => this.unmarked.has(effect))) return true;
-    if (!this.isControllerMarked) warnOnce("NEMCON_DROPPED_EFFECT", UNPROVEN);
-    return !this.isControllerMarked;
+    return !undone.some((effect) => effect.isAmbiguous || this.unmarked.has(effect) || this.isOfOtherBranch(effect));
   }
 
   private isOfOtherBranch(effect: PendingEffect): boolean {

@@ -49,6 +49,7 @@ export async function wholeResponse(context: FetchContext): Promise<HandlerRespo
   const { status, headers } = response;
   return {
     status,
+    isException: context.error !== undefined,
     header: (name) => headers.get(name) ?? "",
     headers: () => [...headers],
     bytes: () => body ?? Buffer.alloc(0),

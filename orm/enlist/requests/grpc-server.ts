@@ -3,19 +3,13 @@
  * that scope has closed. As an interceptor it lies below NestJS, so guards, pipes and Observables run in the scope.
  */
 
-import { CALL_HEADER, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
+import { ACCEPT_HEADER, FAILURE_HEADER, TICKET_HEADER } from "../../../runtime/values/index.ts";
 import { currentScope, within, type WorkContext } from "../core/context.ts";
-import {
-  BAD_TICKET,
-  callerGone,
-  failureResponse,
-  handlerFailed,
-  type FailureResponse,
-} from "../core/failure-response.ts";
+import { BAD_TICKET, callerGone, type FailureResponse } from "../core/failure-response.ts";
 import { followsPlain, scopeFor } from "./middleware.ts";
 import { invalid } from "../options.ts";
 import { plainContext } from "../effects/plain-transactions.ts";
-import { examineResponse } from "./rollback-if.ts";
+import { ResponseVerdict } from "./verdict.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
 import type { RunningScope } from "../scope/scope.ts";
 import {
@@ -123,7 +117,7 @@ class ServedCall implements ServerCall {
       this.context = currentScope();
       return proceed();
     }
-    const scope = scopeFor(pool, tickets.join(), metadata.get(CALL_HEADER).join());
+    const scope = scopeFor(pool, tickets.join(), (name) => metadata.get(name).join());
     if (scope === null) return call.sendStatus(statusOf(BAD_TICKET, metadata));
     this.context = scope;
     this.held = new HeldAnswer(scope, call, metadata);
@@ -143,15 +137,16 @@ class HeldAnswer {
   private readonly scope: RunningScope;
   private readonly call: ServerCall;
   private readonly metadata: GrpcMetadata;
+  private readonly verdict: ResponseVerdict;
   private reply: { readonly message: unknown } | null = null;
   private status: GrpcStatus | null = null;
-  private ownFailure: Error | null = null;
   private isAnswering = false;
 
   constructor(scope: RunningScope, call: ServerCall, metadata: GrpcMetadata) {
     this.scope = scope;
     this.call = call;
     this.metadata = metadata;
+    this.verdict = new ResponseVerdict(scope, metadata.get(ACCEPT_HEADER).join());
     scope.onFailure(() => void this.answer());
   }
 
@@ -163,12 +158,9 @@ class HeldAnswer {
   sendStatus(status: GrpcStatus): void {
     if (this.status !== null) return;
     this.status = status;
-    const httpStatus = httpStatusOf(status);
-    if (httpStatus >= 500) {
-      this.ownFailure = handlerFailed();
-      this.scope.fail(this.ownFailure);
-    }
-    examineResponse(this.scope, { status: httpStatus, header: () => "", bytes: () => jsonOf(this.reply?.message) });
+    const bytes = (): Buffer => jsonOf(this.reply?.message);
+    const serverError = this.verdict.note({ status: httpStatusOf(status), header: () => "", bytes });
+    if (serverError !== null) this.scope.fail(serverError);
     void this.answer();
   }
 
@@ -180,26 +172,24 @@ class HeldAnswer {
       () => null,
       (thrown: unknown) => thrown,
     );
-    const { reply, status } = this;
-    const isAnswerTrue = failure === null || failure === this.ownFailure || failure === scope.rollbackMark;
-    if (status === null || !isAnswerTrue) call.sendStatus(statusOf(failureResponse(failure), this.metadata));
-    else if (reply === null) call.sendStatus(failure === null ? withoutRetry(status, this.metadata) : status);
-    else call.sendMessage(reply.message, () => call.sendStatus(status));
+    const { reply, status, verdict } = this;
+    if (status === null || (failure !== null && !verdict.isTrueAfter(failure)))
+      return call.sendStatus(statusOf(verdict.replacement(failure), this.metadata));
+    // Prepared work has used its ticket up, so a retry with that ticket could only abort the transaction.
+    const stopsRetries = failure === null && status.code !== OK;
+    const metadata = status.metadata?.clone() ?? emptyLike(this.metadata);
+    if (stopsRetries) metadata.set(PUSHBACK_TRAILER, "-1");
+    for (const [name, value] of Object.entries(verdict.headers)) metadata.set(name, value.trimEnd());
+    if (reply === null) call.sendStatus({ ...status, metadata });
+    else call.sendMessage(reply.message, () => call.sendStatus({ ...status, metadata }));
   }
-}
-
-/** Prepared work has used its ticket up, so a retry with that ticket could only abort the transaction. */
-function withoutRetry(status: GrpcStatus, request: GrpcMetadata): GrpcStatus {
-  if (status.code === OK) return status;
-  const metadata = status.metadata?.clone() ?? emptyLike(request);
-  metadata.set(PUSHBACK_TRAILER, "-1");
-  return { ...status, metadata };
 }
 
 function statusOf({ status, headers }: FailureResponse, request: GrpcMetadata): GrpcStatus {
   const details = headers[FAILURE_HEADER.toLowerCase()] ?? "";
   const metadata = emptyLike(request);
-  metadata.set(FAILURE_HEADER, details.trimEnd());
+  for (const [name, value] of Object.entries(headers))
+    if (name.startsWith("nemcon-")) metadata.set(name, value.trimEnd());
   if (details.startsWith("TICKET_REFUSED ") && request.get("grpc-previous-rpc-attempts").length > 0)
     metadata.set(REPEAT_TRAILER, "1");
   return { code: status === BAD_TICKET.status ? INVALID_ARGUMENT : INTERNAL, details, metadata };

@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 
 import { warnOnce } from "../../warnings.ts";
 import { currentScope, withoutContext } from "../core/context.ts";
-import { causeOf, handlerFailed } from "../core/failure-response.ts";
+import { causeOf } from "../core/failure-response.ts";
 import type { HandlerResponse } from "./held-response.ts";
-import { invalid, type RequestTransactionOptions } from "../options.ts";
-import { examineResponse } from "./rollback-if.ts";
+import type { RequestTransactionOptions } from "../options.ts";
+import { ResponseVerdict } from "./verdict.ts";
+import { rollsBackUnderKey } from "./keys/rounds.ts";
 import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
 import { holdShutdown } from "../core/waiting-work.ts";
 import { transact } from "../transactions/transact.ts";
@@ -20,7 +21,7 @@ export type RequestHandler = (scope: TransactionScope) => Promise<HandlerRespons
 /** Never rejects. @returns `held`: the application's own response is true */
 export async function answerAtomically(pool: EnlistedPool, handle: RequestHandler): Promise<WholeResponse | "held"> {
   const run = new HandlerRun(pool, handle, pool.options.atomicRequests ?? {});
-  const answer = await withoutContext(() => run.commit(null, async () => null));
+  const answer = await withoutContext(() => run.commit(null, () => null));
   assert(answer === "held" || "status" in answer, "only a key has an earlier value");
   return answer;
 }
@@ -31,7 +32,7 @@ export class HandlerRun {
   private readonly pool: EnlistedPool;
   private readonly handle: RequestHandler;
   private readonly options: RequestTransactionOptions;
-  private serverError: Error | null = null;
+  private verdict: ResponseVerdict | null = null;
 
   constructor(pool: EnlistedPool, handle: RequestHandler, options: RequestTransactionOptions) {
     this.pool = pool;
@@ -42,7 +43,7 @@ export class HandlerRun {
   /** Never rejects. @returns `held`, the response for a failure, or the value that an earlier request has stored */
   async commit<Value>(
     key: string | null,
-    valueOf: (scope: TransactionScope, response: HandlerResponse) => Promise<Value>,
+    valueOf: (response: HandlerResponse) => Value,
   ): Promise<"held" | WholeResponse | { readonly value: Value }> {
     const { timeoutMs, shared } = this.options;
     const options = {
@@ -57,11 +58,11 @@ export class HandlerRun {
     if (singleRuns !== undefined) await singleRuns.enter(this, timeoutMs);
     let hadConflict = false;
     try {
-      const outcome = await transact(this.pool, async () => valueOf(...(await this.work())), options);
+      const outcome = await transact(this.pool, async () => valueOf(await this.work(key !== null)), options);
       if (outcome.kind === "committed") return outcome.transaction === this.scope?.transactionId ? "held" : outcome;
       hadConflict = outcome.kind === "aborted" && outcome.reason === "CONFLICT";
       if (outcome.kind === "aborted" && this.hasRolledItselfBack) return "held";
-      return failed(failureOfOutcome(outcome, key !== null));
+      return failed(failureOfOutcome(outcome, key !== null, this.scope?.once ?? null));
     } catch (thrown) {
       hadConflict = causeOf(thrown)[0] === "CONFLICT";
       return this.hasRolledItselfBack ? "held" : responseForError(thrown);
@@ -73,23 +74,19 @@ export class HandlerRun {
 
   /** Whether the rollback is the handler's own wish, so that its response is true. */
   private get hasRolledItselfBack(): boolean {
-    const failure = this.scope?.failure ?? null;
-    return failure !== null && (failure === this.serverError || failure === this.scope?.rollbackMark);
+    return this.verdict?.isTrueAfter(this.scope?.failure ?? null) === true;
   }
 
-  private async work(): Promise<[TransactionScope, HandlerResponse]> {
+  private async work(hasKey: boolean): Promise<HandlerResponse> {
     const scope = currentScope();
     assert(scope !== undefined, "transact runs its work in a scope");
     this.scope = scope;
+    this.verdict = new ResponseVerdict(scope);
     const response = await this.handle(scope);
-    if (response.status >= 500) {
-      this.serverError = handlerFailed();
-      throw this.serverError;
-    }
-    examineResponse(scope, response);
-    // Unlike a caller with a ticket, this client would not learn of the rollback.
-    if (response.status < 400 && scope.rollbackMark?.cause !== undefined) throw invalid(scope.rollbackMark.message);
-    return [scope, response];
+    const serverError = this.verdict.note(response, response.isException);
+    if (serverError !== null) throw serverError;
+    if (hasKey && rollsBackUnderKey(response.status)) scope.setRollbackOnly();
+    return response;
   }
 }
 

@@ -13,7 +13,7 @@ import {
 import { Socket } from "node:net";
 
 import type { OrmMethod } from "../../properties.ts";
-import type { EncodedResponse } from "./rollback-if.ts";
+import type { EncodedResponse } from "./response-body.ts";
 
 export const HELD_BYTES = 2 ** 20;
 export const TOO_LONG =
@@ -27,6 +27,8 @@ export type HeaderList = readonly (readonly [name: string, value: string])[];
 
 export interface HandlerResponse extends EncodedResponse {
   headers(): HeaderList;
+  /** Whether the framework has rendered an exception as this response. Absent: it has not, or that is not known. */
+  readonly isException?: boolean;
 }
 
 interface Replacement {

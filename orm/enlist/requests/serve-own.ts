@@ -4,6 +4,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from "node:
 import { Socket } from "node:net";
 
 import { propertyOf } from "../../properties.ts";
+import { watchExceptions } from "../../packages/frameworks.ts";
 import { bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
 import { callerGone } from "../core/failure-response.ts";
 import { HeldResponse, TOO_LONG, type HandlerResponse, type HeaderList } from "./held-response.ts";
@@ -18,6 +19,8 @@ export interface NodeExchange {
   readonly response: ServerResponse;
   /** The framework's own request, or Koa's context. */
   readonly subject: object;
+  /** The framework's own response. */
+  readonly reply: object;
 }
 
 /** Never rejects. */
@@ -86,6 +89,7 @@ function hold(
   reject: (failure: Error) => void,
 ): HeldResponse {
   const { request, response } = exchange;
+  const hasThrown = watchExceptions(request, exchange.subject, exchange.reply);
   scopes.set(request, scope);
   scope.onFailure(reject);
   bindEvents(scope, request, response);
@@ -94,7 +98,7 @@ function hold(
     if (request.httpVersionMajor === 1 || !request.complete || request.readableLength > 0) reject(callerGone());
   });
   return new HeldResponse(response, {
-    onEnd: resolve,
+    onEnd: (ended) => resolve({ ...ended, isException: hasThrown() }),
     onTooLong: () => void scope.refuse(TOO_LONG),
   });
 }

@@ -12,7 +12,6 @@ import { AMBIGUOUS_EFFECT, LocalEffects } from "../effects/local-effects.ts";
 import { currentBranch } from "../effects/promise-branch.ts";
 import { SurvivorWatch } from "../effects/survivors.ts";
 import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak, type StaleRead } from "./isolation.ts";
-import { mayHaveChanged } from "../core/meaning.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import type { Characteristics, Loan, DriverStatement, PartRoute } from "../core/ports.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";
@@ -30,7 +29,6 @@ interface LocalTransaction {
   readonly effects: LocalEffects;
   /** The tables that its statements name as their targets, in lower case. */
   readonly written: Set<string>;
-  hasChanged: boolean;
   /** One of them that another loan has read since; null: none. */
   seen: string | null;
   /** The level that it names; null: none. */
@@ -39,8 +37,6 @@ interface LocalTransaction {
 
 export class PoolPart {
   readonly route: PartRoute;
-  /** Whether a statement may have changed data, and no local transaction has rolled that back. */
-  hasChanged = false;
   private readonly scope: TransactionScope;
   private readonly stuckMs: number;
   private readonly snapshot: SnapshotWatch;
@@ -174,9 +170,7 @@ export class PoolPart {
     });
     if (staleRead !== "none") await this.avoidStaleRead(staleRead);
     for (const table of facts.writes) own?.written.add(table);
-    const result = await (own ? this.step(() => route.within(statement, loan)) : this.autocommit(statement, loan));
-    (own ?? this).hasChanged ||= mayHaveChanged(facts, result);
-    return result;
+    return own ? this.step(() => route.within(statement, loan)) : this.autocommit(statement, loan);
   }
 
   private async savepoint(statement: DriverStatement, local: LocalTransaction): Promise<unknown> {
@@ -222,7 +216,6 @@ export class PoolPart {
       loan,
       effects: new LocalEffects(mark),
       written: new Set(),
-      hasChanged: false,
       seen: null,
       isolation: asked.isolation,
     };
@@ -243,7 +236,6 @@ export class PoolPart {
     const hasCommitted = await ending.catch(() => false);
     const mark = this.marks.get(local.loan);
     if (mark !== undefined) mark.state = hasCommitted || !mark.hasCallback ? "ended" : "undone";
-    this.hasChanged ||= hasCommitted && local.hasChanged;
     if (hasCommitted) return true;
     this.hasUndoneUnmarked ||= mark?.state !== "undone";
     this.refuseIfWritesWereRead(local);

@@ -1,7 +1,7 @@
 /** What a scope does with the calls that its code makes on a client: `join`, and a branch's `send`. */
 
 import type { Client, JoinedTransaction } from "../../../client/index.ts";
-import { requestChannel, type EnlistedRequest, type RequestLookup } from "../../../runtime/values/index.ts";
+import { mayWrite, requestChannel, type EnlistedRequest, type RequestLookup } from "../../../runtime/values/index.ts";
 import { joining } from "./atomic.ts";
 import { currentScope } from "../core/context.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";
@@ -20,6 +20,11 @@ function requestOf(scope: TransactionScope): EnlistedRequest<Client, JoinedTrans
   return {
     ticket: scope.ticket,
     join: (client, work) => joining(scope, async () => work((await scope.transaction(client)) as JoinedTransaction)),
+    noteAnswer: (method, { once = null }) => {
+      scope.hasWritingCall ||= mayWrite(method);
+      scope.once ??= once;
+    },
+    refuse: (why) => scope.refuse(why),
     noteWait: (operation) => scope.waits.time(operation),
     checkCommit: (transaction) => {
       if (transaction === scope.transactionId && !scope.outbox.isEmpty)

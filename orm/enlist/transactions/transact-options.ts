@@ -2,7 +2,6 @@
 
 import type { TransactOptions } from "../../../client/index.ts";
 import { DEFAULT_HOME } from "../../../runtime/values/index.ts";
-import { warnOnce } from "../../warnings.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
 import type { RunningScope } from "../scope/scope.ts";
 
@@ -29,11 +28,6 @@ export function noteKeyedRun(pool: EnlistedPool, { finished, failure }: RunningS
 
 export function keyedOptions(pool: EnlistedPool, options: TransactOptions | undefined): TransactOptions | undefined {
   const { participant } = pool.options;
-  if (Object.hasOwn(options ?? {}, "key") && /\bundefined$/.test(String(options?.key)))
-    warnOnce(
-      "NEMCON_KEY_IGNORED",
-      "The key of service.transact is undefined or ends with that word, so it identifies no event. Check the event's id, or leave the option out.",
-    );
   if (options?.key === undefined || participant === undefined) return options;
   const bringsTicket =
     expectingStatements.has(pool) && options.tickets === undefined && options.initiator === undefined;

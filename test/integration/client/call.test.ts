@@ -76,7 +76,7 @@ test("a statement that changes another number of rows is refused in the owner's 
 
 test("a call with a wrong argument fails alone, and its transaction may go on", async () => {
   const before = balances();
-  const sent = { key: "wrong-first" };
+  const sent = { key: "wrong-first", keyAt: "bank-a" };
   const work = async (transaction: Transaction) => {
     const wrong = transaction.on("bank-a").call("pay", { from: 1, to: 2, amount: "ten" });
     await expect(wrong).rejects.toMatchObject({

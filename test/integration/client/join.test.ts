@@ -132,15 +132,12 @@ test("over HTTP a ticket takes work only between join and leave, and is in no ou
   expect(await balances()).toEqual([101, 100]);
 });
 
-test("a holder is not told what an earlier transaction has left under its caller's key", async () => {
-  const { client, balances, post } = await twoBanks();
-  const [first, second] = [await client.begin({ key: "k" }), await client.begin({ key: "k" })];
-  await first.on("a").sql(ADD, [1, 1]);
-  expect((await first.commit()).kind).toBe("committed");
-  const ticket = await ticketAt(second, "b");
-  await post("join", ticket);
-  const told = await post(`${second.id}/branches/a`, ticket, { operations: [{ sql: ADD, parameters: [1, 1] }] });
-  expect(told).toMatchObject({ outcome: "aborted", reason: "KEY_USED" });
+test("a repeat gives out no ticket, whose holder could learn what is stored under its key", async () => {
+  const { client, balances } = await twoBanks();
+  const run = () => client.transact(async (tx) => (await tx.on("a").sql(ADD, [1, 1]), tx.id), { key: "k", keyAt: "a" });
+  const { transaction } = await run();
+  const repeat = await client.begin({ key: "k", keyAt: "a" });
+  await expect(ticketAt(repeat, "b")).rejects.toThrow(transaction!);
   expect(await balances()).toEqual([101, 100]);
 });
 

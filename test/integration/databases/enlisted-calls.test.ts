@@ -1,6 +1,5 @@
 /** Calls between enlisted services, by each HTTP client. The file has its own process, since `services` patches `fetch`. */
 
-import { hasSubscribers } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { Agent, get, request, type ClientRequest, type IncomingMessage, type ServerResponse } from "node:http";
@@ -55,8 +54,8 @@ async function httpClients(): Promise<Record<"fetch" | "Request" | "axios" | "st
   };
 }
 
-test("nothing global is patched without services, or with an address that is no origin", () => {
-  const globals = () => [fetch, Object.values(Agent.prototype), hasSubscribers("http.client.request.created")];
+test("no HTTP client is patched without services, or with an address that is no origin", () => {
+  const globals = () => [fetch, Object.values(Agent.prototype)];
   const [before, client] = [globals(), connect("127.0.0.1:9")];
   onTestFinished(() => client.close());
   enlist(new Pool(), { client, services: {} });
@@ -117,11 +116,14 @@ describe.skipIf(isMissing("postgres"))("a call of an enlisted service", () => {
     return { cluster, a, handler, url, stranger, seen, order, notes, clients: await httpClients() };
   }
 
-  test("commits after a 2xx or 4xx, and aborts after a 5xx or no answer, even if that is caught", async () => {
+  test("commits after a 2xx or an accepted 4xx, and aborts after a 5xx or no answer, even if that is caught", async () => {
     const { url, stranger, seen, order, notes, clients } = await callerAndCallee();
     for (const [name, post] of Object.entries(clients)) {
       for (const status of [200, 404])
-        expect(await order(() => post(`${url}/${status}`)), name).toMatchObject({ kind: "committed", value: status });
+        expect(
+          await order(() => post(`${url}/${status}`, { headers: { "Nemcon-Accept": "404" } })),
+          name,
+        ).toMatchObject({ kind: "committed", value: status });
       expect(await order(() => post(`${url}/500`).catch(ignore)), name).toMatchObject(notJoined("/500 answered 500"));
       expect(await order(() => post(`${url}/drop`).catch(ignore)), name).toMatchObject(notJoined("gave no answer"));
       const stop = new AbortController();

@@ -49,7 +49,7 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
           return "paid";
         };
         for (const _ of [1, 2])
-          expect(await client.transact(order, { protocol, key: "k" })).toMatchObject({
+          expect(await client.transact(order, { protocol, key: "k", keyAt: "a" })).toMatchObject({
             kind: "committed",
             value: "paid",
           });

@@ -114,10 +114,10 @@ test("a coordinator that stops answers who waits for an earlier transaction with
   onTestFinished(() => cluster.close());
   const { address } = cluster.coordinator;
   const key = { "Idempotency-Key": "transfer-17" };
-  const begun = (await (await post(address, "/begin", {}, key)).json()) as { transaction: string };
+  const begun = (await (await post(address, "/begin", { keyAt: "bank-b" }, key)).json()) as { transaction: string };
   await post(address, `/${begun.transaction}/branches/bank-b`, { operations: update.operations });
   const { participant } = cluster.participant("bank-b");
-  const again = post(address, "/begin", {}, key);
+  const again = post(address, "/begin", { keyAt: "bank-b" }, key);
   await until(() => participant.branches().length === 2);
   await cluster.coordinator.close();
   expect(await (await again).json()).toMatchObject({ reason: "SHUTTING_DOWN" });

@@ -40,11 +40,19 @@ async function started(coordinators = 1) {
     return outcome.kind === "committed" ? outcome.value : outcome.kind === "aborted" && outcome.reason;
   };
   const run = (who: string, at: string, options: TransactOptions) => cluster.until(begin(who, at, options));
+  /** A submit stores its key at each of its participants, as `transact` without `keyAt` has done up to 0.24.0. */
+  const submit = (at: string) =>
+    cluster.until(
+      cluster.client.submit({
+        ...HOMELESS,
+        branches: [{ participant: at, operations: [{ sql: "INSERT INTO entry VALUES ('old')" }] }],
+      }),
+    );
   const entries = async (at: string) => {
     await cluster.run(1_000);
     return String(cluster.query(at, "SELECT who FROM entry").rows);
   };
-  return { cluster, runs, write, begin, run, entries };
+  return { cluster, runs, write, begin, run, submit, entries };
 }
 
 test("services with the same key each commit once, also at each other's participant", async () => {
@@ -76,9 +84,9 @@ test.each([
   ["the home", "billing", ofService("billing")],
   ["the home, by a begin with a ticket", "billing", ofService("billing", { tickets: ["billing"] })],
 ])("a homeless key is found at %s", async (_, at, options) => {
-  const { run, runs, entries } = await started();
-  await run("old", at, HOMELESS);
-  expect([await run("new", at, options), String(runs), await entries(at)]).toEqual(["old", "old", "old"]);
+  const { run, submit, runs, entries } = await started();
+  await submit(at);
+  expect([await run("new", at, options), runs, await entries(at)]).toEqual([undefined, [], "old"]);
 });
 
 test.each([["billing"], ["stock"], ["billing", "stock"]])(
@@ -99,21 +107,20 @@ test.each([["billing"], ["stock"], ["billing", "stock"]])(
 );
 
 test("a homeless key counts only at the home", async () => {
-  const { run } = await started();
-  await run("old", "stock", HOMELESS);
+  const { run, submit } = await started();
+  await submit("stock");
   expect(await run("billing", "billing", ofService("billing"))).toBe("billing");
   expect(await run("mail", "stock", ofService("billing", { keyAt: "mail" }))).toBe("mail");
 });
 
 test("a participant that is down stops only the runs that use it", async () => {
-  const { cluster, run } = await started();
-  await run("old", "stock", HOMELESS);
+  const { cluster, run, submit } = await started();
+  await submit("stock");
   await run("home", "stock", ofService("stock", { key: "1" }));
   cluster.kill("stock", "now", { downMs: 100_000 });
   await cluster.run(10_000);
   expect(await run("new", "stock", ofService("billing", { attempts: 1 }))).toBe("PARTICIPANT_UNREACHABLE");
   expect(await run("named", "billing", ofService("billing", { key: "2" }))).toBe("named");
-  expect(await run("homeless", "mail", { key: "3" })).toBe("homeless");
 });
 
 test("repeats outwait a slow first run, whatever the retry budget, and their work does not begin", async () => {

@@ -86,18 +86,10 @@ test("a key from a clock that is years ahead is refused", async () => {
   await expect(cluster.until(cluster.client.transact(picking().send, { key }))).rejects.toThrow("Correct the clock");
 });
 
-test("without a home, a participant that stands still holds up no transaction that never names it", async () => {
+test("a key without a home is refused before the function runs", async () => {
   const cluster = await started();
-  const send = (transaction: Transaction) =>
-    transaction
-      .on("north")
-      .sql(SEND)
-      .then(() => 1);
-  cluster.messages(({ to }) => (to === "south" ? { lateMs: 60_000 } : "arrives"));
-  for (const key of ["a", "b", "a"])
-    expect(await cluster.until(cluster.client.transact(send, { key, timeoutMs: 1_000 }))).toMatchObject({ value: 1 });
-  await cluster.run(1_000);
-  expect(parcels(cluster)).toEqual([2, 0]);
+  const refused = cluster.client.transact(async () => expect.unreachable(), { key: "a" });
+  await expect(cluster.until(refused)).rejects.toThrow("needs keyAt");
 });
 
 test.each(sampled(["2pc", "3pc", "paxos-commit"] as const, 3))(

@@ -23,7 +23,9 @@ test("a branch keeps its key if its first statement fails", async () => {
     return "sold";
   };
   for (let time = 1; time <= 2; time += 1)
-    expect(await cluster.until(cluster.client.transact(sell, { key: "k" }))).toMatchObject({ value: "sold" });
+    expect(await cluster.until(cluster.client.transact(sell, { key: "k", keyAt: "hall" }))).toMatchObject({
+      value: "sold",
+    });
   expect(count(cluster, "hall", "sold")).toBe(1);
   cluster.close();
 });
@@ -48,7 +50,7 @@ test("a repeated function is not told that it was aborted, while a participant i
     await transaction.on("bank").sql("INSERT INTO paid VALUES (1)");
     return "sold";
   };
-  const run = () => cluster.until(cluster.client.transact(sell, { key: "k", timeoutMs: 20_000 }));
+  const run = () => cluster.until(cluster.client.transact(sell, { key: "k", keyAt: "bank", timeoutMs: 20_000 }));
   const { transaction } = await run();
   cluster.kill("bank", "now", { downMs: 5_000 });
   await cluster.run(2_000);
@@ -70,11 +72,11 @@ test("a repeated request is listed once", async () => {
   cluster.close();
 });
 
-test("the last statement, which begins the commit, brings the key where it is the first one", async () => {
+test("a key holds if the only statement begins the commit", async () => {
   const cluster = await simulatedCluster({ participants });
   const sell = (transaction: Transaction) =>
     transaction.on("hall").sql("INSERT INTO sold VALUES (1)", [], { last: true });
-  const run = () => cluster.client.transact(sell, { key: "k", initiator: "hall" });
+  const run = () => cluster.client.transact(sell, { key: "k", keyAt: "hall", initiator: "hall" });
   const told = await cluster.until(Promise.all([run(), run()]));
   const again = await cluster.until(run());
   expect(new Set([...told, again].map((each) => each.kind === "committed" && each.transaction)).size).toBe(1);
@@ -103,7 +105,8 @@ test.each(sampled(ways, 5))("$protocol, $how: whatever crashes, a repeated reque
       { participant: "hall", operations: [{ sql: "INSERT INTO sold VALUES (1)" }] },
       { participant: "bank", operations: [{ sql: "INSERT INTO paid VALUES (1)" }] },
     ];
-    const run = () => (how === "submit" ? client.submit({ branches, key: "k" }) : client.transact(sell, { key: "k" }));
+    const run = () =>
+      how === "submit" ? client.submit({ branches, key: "k" }) : client.transact(sell, { key: "k", keyAt: "hall" });
     const told = await cluster.until(Promise.allSettled([run(), run()]));
     const last = await cluster.until(run());
     expect(last.kind, JSON.stringify(last)).toBe("committed");

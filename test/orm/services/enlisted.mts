@@ -283,10 +283,7 @@ async function placeOrder(id: string, pool = new Pool({ connectionString: orders
   return outcome.kind;
 }
 await assert.rejects(placeOrder("unicorn"), /answered 409/);
-const warned = once(process, "warning");
-await ticketed("abort", (ticket) =>
-  service.join(ticket, () => fetch(stockUrl.replace("http:", "https:")).catch(String)),
-);
-assert.equal((await warned)[0].code, "NEMCON_UNNAMED_ORIGIN");
+const misspelled = () => fetch(stockUrl.replace("http:", "https:"), { method: "POST" }).catch(String);
+await ticketed("abort", (ticket) => assert.rejects(service.join(ticket, misspelled), /would commit alone/));
 assert.equal(await placeOrder("lamp"), "committed");
 process.exit();

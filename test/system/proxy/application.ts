@@ -37,6 +37,8 @@ export class Application {
   readonly server = createServer({ maxHeaderSize: 2 ** 20 }, (request, response) => void this.serve(request, response));
   readonly seen: IncomingMessage[] = [];
   handler: Handler = ({ save }) => save();
+  /** Whether it answers a probe as a package does. */
+  joins = true;
   /** Takes the requests without a ticket. */
   plain: (request: IncomingMessage, response: ServerResponse) => unknown = (_, response) => response.end("plain");
   private readonly file: string;
@@ -64,6 +66,8 @@ export class Application {
   }
 
   private async serve(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
+    if (request.headers["nemcon-ticket"] === "probe")
+      return response.writeHead(400, this.joins ? { "Nemcon-Failure": "TICKET_REFUSED No ticket." } : {}).end();
     this.seen.push(request);
     if (request.headers["nemcon-ticket"] === undefined) return this.plain(request, response);
     const reply = await this.join(request).catch(({ message }: Error): Reply => ({

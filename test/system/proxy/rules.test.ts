@@ -2,6 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { request as send, type ClientRequest, type IncomingMessage, type ServerResponse } from "node:http";
 import { connect as dial } from "node:net";
 import { join } from "node:path";
@@ -53,8 +54,8 @@ const raw = (bytes: string): Promise<string> => {
 };
 
 /** A request whose headers `fetch` would change. */
-const exchange = async (port: number, headers: Record<string, string>) => {
-  const request = send(`${at(port)}/orders`, { method: "POST", headers }).end(order);
+const exchange = async (port: number, headers: Record<string, string>, body = order) => {
+  const request = send(`${at(port)}/orders`, { method: "POST", headers }).end(body);
   const [response] = (await once(request, "response")) as [IncomingMessage];
   return { status: response.statusCode, headers: response.headers, body: await text(response) };
 };
@@ -64,6 +65,8 @@ const refusing = (rollback: string, status = 302) => ({
   headers: { "Nemcon-Rollback": rollback, Location: "/cart" },
   body: "sold out",
 });
+
+const contextOf = ({ headers }: IncomingMessage) => ({ "Nemcon-Context": String(headers["nemcon-context"]) });
 
 const DOWNLOAD = 'Content-Length: 2\r\nContent-Disposition: attachment; filename="日本.pdf"\r\n\r\nhi';
 
@@ -81,7 +84,11 @@ beforeAll(async () => {
     args: [...args, "--log-level", "info"],
     env,
   });
-  group.add(places.stock, { database: fileOf("stock"), callees: { bank: places.bank.application }, args });
+  group.add(places.stock, {
+    database: fileOf("stock"),
+    callees: { bank: places.bank.application },
+    args: [...args, "--key-tenant", "X-Tenant"],
+  });
   group.add(places.bank, {
     database: fileOf("bank"),
     callees: {},
@@ -103,6 +110,7 @@ beforeEach(() => {
   order = randomUUID();
   for (const each of applications) {
     each.seen.length = 0;
+    each.joins = true;
     each.plain = (_, response) => response.end("plain");
   }
   shop.handler = saveAndCall("stock");
@@ -129,6 +137,21 @@ describe("an atomic request", () => {
     ["its own 5xx", 501, () => (shop.handler = saveAndCall("stock", 501))],
     ["its own 4xx after a call", 422, () => (shop.handler = saveAndCall("stock", 422))],
     ["a callee's 4xx after its call", 500, () => (stock.handler = saveAndCall("bank", 422))],
+    ["a callee's 409 that all handlers ignore", 500, () => (bank.handler = ({ save }) => (save(), 409))],
+    [
+      "a callee's exception that is rendered as a success",
+      500,
+      () => (bank.handler = ({ save }) => (save(), refusing("after-call", 200))),
+    ],
+    [
+      "a callee's GraphQL errors",
+      500,
+      () =>
+        (bank.handler = ({ save }) => (
+          save(),
+          { status: 200, headers: { "Content-Type": "application/json" }, body: '{"errors":[{}]}' }
+        )),
+    ],
     ["a callee's 5xx that all handlers swallow", 500, () => (bank.handler = ({ save }) => (save(), 500))],
     ["its own success with a Nemcon-Failure", 500, () => (shop.handler = saveAndFail)],
     ["a callee's success with a Nemcon-Failure", 500, () => (bank.handler = saveAndFail)],
@@ -178,11 +201,57 @@ describe("an atomic request", () => {
     expect(await result(post())).toEqual([status, NOWHERE]);
   });
 
-  test("commits a 4xx of a service that has made no call", async () => {
-    bank.handler = ({ save }) => (save(), 404);
+  test("commits a 4xx that its caller accepts, with the calls that have led to it", async () => {
+    const accepting: Handler = async ({ save, call, request }) => {
+      save();
+      await call("stock", { headers: { ...contextOf(request), "Nemcon-Accept": "404, 409" } });
+    };
+    shop.handler = accepting;
+    stock.handler = saveAndCall("bank", 409);
     expect(await result(post())).toEqual([201, EVERYWHERE]);
-    shop.handler = ({ save }) => (save(), 422);
-    expect(await result(post())).toEqual([422, [2, 1, 1]]);
+    // A client has no say in that.
+    shop.handler = saveAndCall("bank", 409);
+    expect(await result(post({ "Nemcon-Accept": "409" }))).toEqual([409, EVERYWHERE]);
+  });
+
+  test("commits its own 4xx if it has only read from other services", async () => {
+    bank.handler = () => 404;
+    shop.handler = async ({ save, call }) => (save(), await call("bank", { method: "GET", body: null }), 401);
+    expect(await result(post())).toEqual([401, [1, 0, 0]]);
+  });
+
+  test("runs again if its application repeats a call after a 429", async () => {
+    bank.handler = ({ save }) => (save(), bank.seen.length === 1 ? 429 : 201);
+    shop.handler = async ({ save, call }) => (save(), (await call("bank")).ok || (await call("bank")).ok ? 201 : 500);
+    expect([await result(post()), delivered()]).toEqual([[201, [1, 0, 1]], 2]);
+  });
+
+  test.for([shop, bank])("does not run again once a service has done what no rollback undoes: %#", async (charging) => {
+    const conflict = {
+      status: 500,
+      headers: { "Nemcon-Failure": "CONFLICT", "Nemcon-Once": "the call POST https://pay" },
+    };
+    charging.handler = () => conflict;
+    const response = await post();
+    expect([response.status, response.headers.has("nemcon-once"), delivered()]).toEqual([500, false, 1]);
+    await expect.poll(() => sidecar.said).toContain("no rollback undoes this: the call POST https://pay");
+  });
+
+  test("tells its application at which ports a call joins", async () => {
+    await post({ "Nemcon-Call-Ports": "443" });
+    expect(shop.seen[0]?.headers["nemcon-call-ports"]).toBe(Object.values(places.shop.calls).slice(-2).join(", "));
+  });
+
+  test.for([shop, bank])("reaches no service that does not join: %#", async (bare) => {
+    // An abort for a service ends its proof.
+    shop.handler = saveAndCall("bank", 500);
+    bank.handler = () => 500;
+    for (const handler of [shop.handler, () => 500]) await ((shop.handler = handler), post());
+    shop.handler = saveAndCall("bank");
+    bare.joins = false;
+    bare.seen.length = 0;
+    expect([await result(post()), bare.seen]).toEqual([[500, NOWHERE], []]);
+    await expect.poll(() => sidecar.said).toContain(`--no-probe ${bare === shop ? "shop" : "bank"}`);
   });
 
   test("runs again after a conflict at the end of the chain", async () => {
@@ -491,7 +560,9 @@ describe("an atomic request", () => {
 });
 
 describe("an Idempotency-Key", () => {
-  test("takes effect once for its user, and not for another body", async () => {
+  const REUSED = "422 KEY_REUSED";
+
+  test("takes effect once, and not for another body", async () => {
     await post(keyed());
     const repeat = await post(keyed());
     expect([repeat.status, repeat.headers.get("idempotent-replayed"), await repeat.text(), counts()]).toEqual([
@@ -504,38 +575,84 @@ describe("an Idempotency-Key", () => {
     expect(await result(post({ "Idempotency-Key": order }))).toEqual([401, EVERYWHERE]);
     expect((await post({ "Idempotency-Key": order })).headers.has("www-authenticate")).toBe(true);
     await expect.poll(() => sidecar.said).toMatch(/needs the header authorization.*--key-user/);
-    expect(await result(post(keyed("bob")))).toEqual([201, [2, 2, 2]]);
   });
 
-  test("takes effect once for each host name, whichever port or address a retry has", async () => {
-    shop.handler = ({ save, request }) => (save(), { status: 201, body: request.headers.host! });
-    const hosts = ["a.example", "b.example", "B.example.:8080", "a.example", "c.example", "10.0.0.2:80"];
-    const bodies = [];
-    for (const host of hosts) bodies.push((await exchange(places.shop.front, { ...keyed(), Host: host })).body);
-    expect([bodies.map((body) => body[0]).join(""), counts()]).toEqual(["abbaca", [3, 0, 0]]);
+  /** @returns the status and the reason of the proxy's own answer, or else the body */
+  async function told(port: number, headers: Record<string, string>, body?: string) {
+    const answer = await exchange(port, { "Idempotency-Key": order, ...headers }, body);
+    return answer.body.replace(/^{"reason":"(\w+)".*/, `${answer.status} $1`);
+  }
+
+  test("shows its response only to its owner, and lets only another owner's other request run", async () => {
+    shop.handler = ({ save, request }) => (save(), { status: 201, body: `for ${request.headers.authorization}` });
+    const send = (Authorization: string, Host: string, body = order) =>
+      told(places.shop.front, { Authorization, Host }, body);
+    expect([
+      await send("ann", "a.example"),
+      await send("ann", "A.example.:8080"),
+      await send("renewed", "a.example"),
+      await send("ann", "b.example"),
+      await send("bob", "a.example", `${order} too`),
+      await send("bob", "a.example", `${order} too`),
+      await send("renewed", "a.example", `${order} too`),
+    ]).toEqual(["for ann", "for ann", REUSED, REUSED, "for bob", "for bob", REUSED]);
+    expect([counts(), counts(`${order} too`)]).toEqual([
+      [1, 0, 0],
+      [1, 0, 0],
+    ]);
   });
 
-  test("that is stored without a tenant, as by an earlier release, is found under every host name", async () => {
-    await post(keyed());
-    const repeat = await exchange(places.shop.front, { ...keyed(), Host: "a.example" });
-    expect([repeat.headers["idempotent-replayed"], counts()]).toEqual(["true", EVERYWHERE]);
+  test("is not used up by the failed logins of others", async () => {
+    shop.handler = ({ save, request }) => (request.headers.authorization === "ann" ? save() : 401);
+    for (let guess = 0; guess <= 32; guess += 1) await post(keyed(`guess ${Math.floor(guess / 16)}`));
+    expect([await result(post(keyed())), await result(post(keyed()))]).toEqual([
+      [201, [1, 0, 0]],
+      [201, [1, 0, 0]],
+    ]);
   });
 
-  test("with --key-user Cookie belongs to a browser whose cookies are renewed, under any host with --key-tenant none", async () => {
-    bank.plain = ({ url }, response) => response.writeHead(200, url === "/" ? { "Set-Cookie": "s=1" } : {}).end();
-    const cookiesFrom = async (path: string, cookie = "") =>
-      (await fetch(at(places.bank.front) + path, { headers: { cookie } })).headers.getSetCookie();
-    const [ann, bob] = [await cookiesFrom("/"), await cookiesFrom("/")].map((all) => all[1]!.split(";")[0]!);
-    expect([await cookiesFrom("/logo.png"), await cookiesFrom("/", ann)]).toEqual([[], ["s=1"]]);
-    const carl = (await cookiesFrom("/", "s=3"))[1]!.split(";")[0];
-    const replays = [];
-    for (const [host, Cookie] of [`s=1; ${ann}`, `${ann}; s=2`, `s=2; ${bob}`, "s=3", `s=3; ${carl}`].entries()) {
-      const { headers } = await exchange(places.bank.front, { "Idempotency-Key": order, Cookie, Host: `h${host}` });
-      replays.push("idempotent-replayed" in headers);
-    }
-    expect([replays, counts()]).toEqual([
-      [false, true, false, false, true],
-      [0, 0, 3],
+  test("with --key-user Cookie ends with a logout, and with --key-tenant none holds under any host", async () => {
+    const send = (Cookie: string, Host: string) => told(places.bank.front, { Cookie, Host });
+    expect([await send("s=ann", "a"), await send("s=ann", "b"), await send("s=bob", "a"), counts()]).toEqual([
+      order,
+      order,
+      REUSED,
+      [0, 0, 1],
+    ]);
+  });
+
+  test("with --key-tenant is another key at each tenant", async () => {
+    stock.handler = ({ save }) => save();
+    for (const tenant of ["a", "b", "a"]) await told(places.stock.front, { Authorization: "ann", "X-Tenant": tenant });
+    expect(counts()).toEqual([0, 2, 0]);
+  });
+
+  test("is found in each released format", async () => {
+    const client = connect(group.coordinator.address, { defaultTimeoutMs: 60_000 });
+    onTestFinished(() => client.close());
+    const fixture = JSON.parse(readFileSync(new URL("../../released/data/proxy-keys.json", import.meta.url), "utf8"));
+    for (const keyAt of ["shop", "bank"])
+      for (const [key, value] of Object.entries(fixture[keyAt]))
+        await client.transact(async () => value, { key, keyAt });
+    const send = (key: string, Host: string) =>
+      told(places.shop.front, { "Idempotency-Key": key, Authorization: "ann", Host }, "lamp");
+    const Cookie = `s=2; nemcon-user=${"A".repeat(22)}.${"B".repeat(22)}`;
+    expect([
+      await send("version-1", "a.example"),
+      await send("version-1", "b.example"),
+      await send("version-1", "c.example"),
+      await send("version-2", "a.example"),
+      await told(places.bank.front, { "Idempotency-Key": "version-1", Cookie }, "lamp"),
+      counts("lamp"),
+    ]).toEqual(["first host", "second host", REUSED, "with an owner", REUSED, NOWHERE]);
+  });
+
+  test("of a call is refused by the callee's proxy, unless the transaction has a key", async () => {
+    shop.handler = async ({ call, request }) =>
+      void (await call("stock", { headers: { ...contextOf(request), ...keyed() } }));
+    expect([await result(post()), await result(post(keyed()))]).toEqual([
+      [500, NOWHERE],
+      [201, [0, 1, 1]],
     ]);
   });
 

@@ -36,7 +36,9 @@ export class Lending {
   lend(take: () => Promise<object>, hooks?: AcquireHooks): Promise<object> | null {
     const context = currentContext();
     if (refusesWrites(this.pool.options, context))
-      return readOnlyLoan(this.lender, this.driver).then((loan) => this.standIn(loan, hooks));
+      return readOnlyLoan(this.lender, this.driver, this.pool.options.strict === true).then((loan) =>
+        this.standIn(loan, hooks),
+      );
     if (context?.kind !== "scope") {
       const open = context?.openTransactions;
       if (open === undefined && this.pool.options.client === undefined) return null;

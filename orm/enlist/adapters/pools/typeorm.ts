@@ -15,6 +15,7 @@ import { markCallbacks } from "../../effects/local-context.ts";
 import { invalid } from "../../options.ts";
 import type { Lending } from "./lending.ts";
 import type { FoundPool } from "./ports.ts";
+import { watchEntities } from "./typeorm-objects.ts";
 
 /** @throws NemconError INVALID_REQUEST */
 export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (pool: object) => FoundPool): FoundPool {
@@ -30,6 +31,7 @@ export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (
     intercept: (lending) => {
       found.intercept(lending);
       markCallbacks(propertyOf(dataSource, "manager"));
+      watchEntities(dataSource);
       const obtainReplica = driver.obtainSlaveConnection.bind(driver);
       driver.obtainSlaveConnection = () => (currentScope() ? driver.obtainMasterConnection() : obtainReplica());
       const createRunner = driver.createQueryRunner.bind(driver);
@@ -54,6 +56,7 @@ export function deferCommitEvents(dataSource: object, runner: TypeOrmRunner, len
     if (event !== "AfterTransactionCommit" || runner.isTransactionActive) return broadcast(event, ...more);
     const { data } = runner;
     const isDeferred = lending.defersHook(runner.databaseConnection, (outcome) => {
+      if (outcome === "unknown") return undefined;
       runner.data = data;
       return reopened(runner, () => broadcast(outcome === "committed" ? event : "AfterTransactionRollback"));
     });

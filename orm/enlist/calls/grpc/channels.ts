@@ -3,7 +3,7 @@
  * told the address, a call's own interceptors replace it, and a client that lacks it can't be noticed reliably.
  */
 
-import { subscribe } from "node:diagnostics_channel";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { createRequire } from "node:module";
 
 import { propertyOf } from "../../../properties.ts";
@@ -20,15 +20,20 @@ interface Channel {
 
 const INTERCEPTED = Symbol.for("nemcon.intercepted");
 const ENTRY_FILE = /[\\/]grpc-js[\\/]build[\\/]src[\\/]index\.js$/;
+const REQUIRED = "tracing:module.require:end";
+
+let onRequired: ((message: unknown) => void) | null = null;
 
 /** Covers the copies that Node has loaded or will load. A bundled copy has to come by the option `grpc`. */
 export function interceptGrpc(currentCallees: CurrentCallees): void {
   for (const [file, loaded] of Object.entries(createRequire(process.execPath).cache))
     if (ENTRY_FILE.test(file)) interceptChannels(propertyOf(loaded?.exports, "Channel"), currentCallees);
-  subscribe("tracing:module.require:end", (message) => {
+  if (onRequired !== null) unsubscribe(REQUIRED, onRequired);
+  onRequired = (message) => {
     if (propertyOf(message, "id") === "./channel" && ENTRY_FILE.test(String(propertyOf(message, "parentFilename"))))
       interceptChannels(memberAt(message, "result.ChannelImplementation"), currentCallees);
-  });
+  };
+  subscribe(REQUIRED, onRequired);
 }
 
 export function interceptChannels(channelClass: unknown, currentCallees: CurrentCallees): void {
@@ -41,11 +46,12 @@ export function interceptChannels(channelClass: unknown, currentCallees: Current
     const create = (): ChannelCall => createCall.call(this, path, ...rest);
     if (currentContext() === undefined || isCallToNemcon(path)) return create();
     const callees = currentCallees();
-    for (const url of callees === null ? [] : urlsOf(this, path)) {
-      const callee = callees?.(url);
+    const urls = urlsOf(this, path);
+    for (const url of urls) {
+      const callee = callees?.(url, "POST");
       if (callee) return new OutgoingCall(create, { callee, name: url.href });
     }
-    return new OutgoingCall(create, null);
+    return new OutgoingCall(create, { callee: null, name: `grpc://${urls[0]?.host ?? ""}${path}` });
   };
   // Calls that wait for a connection continue in the context that has opened it, which must not be a scope.
   channels.getConnectivityState = function (connects) {

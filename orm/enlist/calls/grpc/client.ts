@@ -3,9 +3,17 @@
  * otherwise its own error would come first, and hide a conflict that is to be retried.
  */
 
-import { CALL_HEADER, FailedCall, FAILURE_HEADER, TICKET_HEADER } from "../../../../runtime/values/index.ts";
-import { digestOf } from "../content.ts";
-import { isFailedCall, type Callee } from "../ports.ts";
+import {
+  ACCEPT_HEADER,
+  answerOf,
+  FailedCall,
+  isFailedCall,
+  PROBE,
+  TICKET_HEADER,
+  type CallAnswer,
+} from "../../../../runtime/values/index.ts";
+import { noteOutsideCall } from "../outside.ts";
+import type { Callee, OnAnswer } from "../ports.ts";
 import { currentContext, withoutContext, within } from "../../core/context.ts";
 import {
   CANCELLED,
@@ -37,8 +45,9 @@ export interface ChannelCall {
   getAuthContext(): unknown;
 }
 
-interface NamedCall {
-  readonly callee: Callee;
+interface CallTarget {
+  /** null: the call goes to another service, and only keeps its context apart from that of the connection. */
+  readonly callee: Callee | null;
   readonly name: string;
 }
 
@@ -48,34 +57,35 @@ const DROPPED = /^(Connection dropped|read ECONNRESET|Write error)/;
 export class OutgoingCall implements ChannelCall {
   private readonly context = currentContext();
   private readonly create: () => ChannelCall;
-  private readonly named: NamedCall | null;
+  private readonly target: CallTarget;
   /** null: it waits for its ticket. A call that existed earlier would lose the status of a deadline that passes meanwhile. */
   private call: ChannelCall | null = null;
   private readonly held: ((call: ChannelCall) => void)[] = [];
   private credentials: unknown;
-  private message: unknown;
+  private probing: ChannelCall | null = null;
 
-  /** @param named null: the call goes to another service, and only keeps its context apart from that of the connection */
-  constructor(create: () => ChannelCall, named: NamedCall | null) {
+  constructor(create: () => ChannelCall, target: CallTarget) {
     this.create = create;
-    this.named = named;
-    if (named === null) this.call = withoutContext(create);
+    this.target = target;
+    if (target.callee === null) this.call = withoutContext(create);
   }
 
   start(metadata: GrpcMetadata, listener: CallListener): void {
-    const { context, named } = this;
+    const { context } = this;
+    const { callee, name } = this.target;
     const bound: CallListener = {
       onReceiveMetadata: (received) => within(context, () => listener.onReceiveMetadata(received)),
       onReceiveMessage: (message) => within(context, () => listener.onReceiveMessage(message)),
       onReceiveStatus: (status) => within(context, () => listener.onReceiveStatus(status)),
     };
-    if (named === null || named.callee.isInvited(metadata.get(TICKET_HEADER)[0])) this.send(metadata, bound);
+    const [ticket] = metadata.get(TICKET_HEADER);
+    if (callee === null && ticket === undefined && context?.kind === "scope") noteOutsideCall(context, name);
+    if (callee === null || callee.isInvited(ticket)) this.send(metadata, bound);
     // The application may use the same metadata for other calls.
-    else void this.sendWithTicket(named, metadata.clone(), bound);
+    else void this.sendWithTicket(callee, metadata.clone(), bound);
   }
 
   sendMessageWithContext(context: unknown, message: unknown): void {
-    if (this.call === null) this.message = message;
     this.whenSent((call) => call.sendMessageWithContext(context, message));
   }
 
@@ -88,6 +98,7 @@ export class OutgoingCall implements ChannelCall {
   }
 
   cancelWithStatus(code: number, details: string): void {
+    this.probing?.cancelWithStatus(code, details);
     this.whenSent((call) => call.cancelWithStatus(code, details));
   }
 
@@ -123,24 +134,50 @@ export class OutgoingCall implements ChannelCall {
     });
   }
 
-  private async sendWithTicket(
-    { callee, name }: NamedCall,
-    metadata: GrpcMetadata,
-    listener: CallListener,
-  ): Promise<void> {
+  /** A server without the interceptor runs no unary handler either, since the call ends without a message. */
+  private probe(given: GrpcMetadata): Promise<GrpcStatus> {
+    const metadata = given.clone();
+    metadata.set(TICKET_HEADER, PROBE);
+    const ended = Promise.withResolvers<GrpcStatus>();
+    withoutContext(() => {
+      const call = (this.probing = this.create());
+      if (this.credentials !== undefined) call.setCredentials(this.credentials);
+      const onReceiveMessage = (): void => call.startRead();
+      call.start(metadata, { onReceiveMetadata: () => undefined, onReceiveMessage, onReceiveStatus: ended.resolve });
+      call.startRead();
+      call.halfClose();
+    });
+    return ended.promise.finally(() => (this.probing = null));
+  }
+
+  private async sendWithTicket(callee: Callee, metadata: GrpcMetadata, listener: CallListener): Promise<void> {
+    const { name } = this.target;
     const answer = Promise.withResolvers<GrpcStatus>();
+    let probed: GrpcStatus;
     try {
-      await callee.call(
-        async (ticket, progress) => {
-          if (ticket === null) metadata.remove(TICKET_HEADER);
-          else metadata.set(TICKET_HEADER, ticket);
-          if (progress !== undefined) metadata.set(CALL_HEADER, progress);
-          this.send(metadata, { ...listener, onReceiveStatus: answer.resolve });
-          return checkedStatus(name, await answer.promise);
-        },
+      await callee.call({
         name,
-        () => ({ query: "", headers: headersOf(metadata), bodyDigest: digestOf([this.message]) }),
-      );
+        method: "POST",
+        accept: metadata.get(ACCEPT_HEADER).join(),
+        isBatch: false,
+        mayEndEarly: false,
+        probe: async () => {
+          probed = await this.probe(metadata);
+          if (probed.code !== CANCELLED) return answerIn(probed);
+          answer.resolve(probed);
+          throw FailedCall.answered(name, nameOf(probed), null, probed);
+        },
+        answerAsProbed: async (onAnswer) => {
+          answer.resolve(probed);
+          checkStatus(name, probed, onAnswer);
+        },
+        send: async (own, onAnswer) => {
+          if (own === null) metadata.remove(TICKET_HEADER);
+          for (const [header, value] of Object.entries(own ?? {})) metadata.set(header, value);
+          this.send(metadata, { ...listener, onReceiveStatus: answer.resolve });
+          checkStatus(name, await answer.promise, onAnswer);
+        },
+      });
     } catch (thrown) {
       answer.resolve({ code: CANCELLED, details: String(thrown), metadata: emptyLike(metadata) });
       this.cancelWithStatus(CANCELLED, "The transaction has aborted.");
@@ -151,17 +188,17 @@ export class OutgoingCall implements ChannelCall {
   }
 }
 
-/** `getMap` has only the first value of each name. */
-function headersOf(metadata: GrpcMetadata): Record<string, unknown> {
-  return Object.fromEntries(Object.keys(metadata.getMap()).map((name) => [name, metadata.get(name)]));
+function answerIn(status: GrpcStatus): CallAnswer {
+  return answerOf(httpStatusOf(status), (name) => status.metadata?.get(name).join());
 }
 
-/** @returns the corresponding HTTP status @throws FailedCall */
-function checkedStatus(call: string, status: GrpcStatus): number {
-  const failure = status.metadata?.get(FAILURE_HEADER).join();
-  if (!isFailedCall(httpStatusOf(status), failure)) return httpStatusOf(status);
+/** @throws FailedCall */
+function checkStatus(call: string, status: GrpcStatus, onAnswer: OnAnswer): void {
+  const answer = answerIn(status);
+  onAnswer(answer);
+  if (!isFailedCall(answer)) return;
   if (status.code === UNAVAILABLE && DROPPED.test(status.details)) throw FailedCall.unanswered(call, status);
-  const failed = FailedCall.answered(call, nameOf(status), failure, status);
+  const failed = FailedCall.answered(call, nameOf(status), answer.failure, status);
   failed.wasRepeated = status.metadata?.get(REPEAT_TRAILER).length === 1;
   failed.isUnavailable ||= failed.wasRepeated;
   throw failed;

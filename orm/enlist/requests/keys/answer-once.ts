@@ -68,9 +68,7 @@ export class KeyedRequests {
     round: KeyRound,
   ): Promise<{ readonly answer: KeyedAnswer } | EarlierResponse> {
     const run = new HandlerRun(this.pool, (scope) => round.whileRunning(() => exchange.handle(scope)), this.options);
-    const outcome = await run.commit(round.key, (scope, response) =>
-      round.valueOf(response, () => scope.closeWithEffects()),
-    );
+    const outcome = await run.commit(round.key, round.valueOf);
     if (outcome === "held" || "status" in outcome) return { answer: outcome };
     // A run that has lost its key to another request has read the body already, so only its client can repeat it.
     return { stored: outcome.value, mayRun: run.scope === null };

@@ -11,13 +11,6 @@ export interface RequestContent {
   readonly contentType: string;
 }
 
-const SAFE_METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "TRACE"]);
-
-/** A safe method needs no key, and its caller expects current data. */
-export function takesKey(method: string): boolean {
-  return !SAFE_METHODS.has(method);
-}
-
 /** The IETF's draft quotes the key, and most clients do not. @returns null: the header is malformed */
 export function keyIn(header: string): string | null {
   const key = /^"((?:[^"\\]|\\["\\])*)"$/.exec(header)?.[1]?.replaceAll(/\\(.)/g, "$1") ?? header;

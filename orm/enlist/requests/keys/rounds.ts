@@ -2,8 +2,8 @@
  * The rules for a request with an Idempotency-Key, which runs as a keyed transaction whose value is the response
  * (docs/use/keys.md).
  *
- * A refusal that has had no effect is not replayed. It commits all the same, so that a 401 or 403 still counts a failed
- * login. A commit uses up its key, so the next request goes on to the key of the next round.
+ * A 401 or 403 is not replayed. It commits all the same, so that a client can't escape a limit on failed logins by adding a
+ * key. A commit uses up its key, so the next request goes on to the key of the next round.
  */
 
 import { IN_PROGRESS } from "../own-answers.ts";
@@ -17,16 +17,15 @@ import {
   type WholeResponse,
 } from "./stored-response.ts";
 
-/** What a handler may have done. `outgoing`: it has called a service, or sent a message. */
-export type Effects = "none" | "writes" | "outgoing";
-
 /** One keyed transaction of a request. */
 export interface KeyRound {
   readonly key: string;
+  /** The request's fingerprint. */
+  readonly request: string;
   /** Runs the handler, and meanwhile turns away the repeats that reach this process. */
   whileRunning<Result>(handler: () => Promise<Result>): Promise<Result>;
   /** @returns the transaction's value */
-  valueOf(response: ResponseToStore, effects: () => Effects | Promise<Effects>): Promise<StoredResponse>;
+  readonly valueOf: (response: ResponseToStore) => StoredResponse;
 }
 
 /** An earlier request has committed under a round's key. */
@@ -46,13 +45,13 @@ export interface RequestWithKey<Answer> extends RequestContent {
 }
 
 /** After these statuses a client may send the same request again, and expects a new answer. */
-const REFUSALS: ReadonlySet<number> = new Set([401, 403, 408, 409, 425, 429]);
+const REFUSALS: ReadonlySet<number> = new Set([408, 409, 425, 429]);
 /** A request asks for each earlier round's key, so the last round stores any response. */
 const LAST_ROUND = 15;
 
-/** Whether a client may repeat after this status, and its key is free for that only if the handler has written nothing. */
-export function isRefusalWithoutWrites(status: number): boolean {
-  return REFUSALS.has(status) && !isFailedLogin(status);
+/** Whether the request rolls back, so that its key is free for the client's repeat. */
+export function rollsBackUnderKey(status: number): boolean {
+  return REFUSALS.has(status);
 }
 
 export class KeyRounds {
@@ -83,22 +82,19 @@ export class KeyRounds {
   private roundOf(storedKey: string, fingerprint: string, round: number): KeyRound {
     return {
       key: `${storedKey}:${round}`,
+      request: fingerprint,
       whileRunning: (handler) => {
         this.running.add(storedKey);
         return handler().finally(() => this.running.delete(storedKey));
       },
-      valueOf: async (response, effects) =>
-        round < LAST_ROUND && REFUSALS.has(response.status) && mayRunAgain(response.status, await effects())
+      valueOf: (response) =>
+        round < LAST_ROUND && isFailedLogin(response.status)
           ? { version: 1, kind: "refused" }
           : toStored(fingerprint, response),
     };
   }
 }
 
-function mayRunAgain(status: number, effects: Effects): boolean {
-  return effects === "none" || (effects === "writes" && isFailedLogin(status));
-}
-
-function isFailedLogin(status: number): boolean {
+export function isFailedLogin(status: number): boolean {
   return status === 401 || status === 403;
 }

@@ -16,6 +16,7 @@ export interface BeginRequest {
   'spare'?: (boolean);
   'defaultKeyAt'?: (string);
   'shared'?: (string)[];
+  'lookUp'?: (boolean);
 }
 
 export interface BeginRequest__Output {
@@ -31,4 +32,5 @@ export interface BeginRequest__Output {
   'spare': (boolean);
   'defaultKeyAt': (string);
   'shared': (string)[];
+  'lookUp': (boolean);
 }

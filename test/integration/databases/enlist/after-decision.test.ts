@@ -103,11 +103,10 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
       expect([steps, await on.items()]).toEqual([["written", "ended", "closed"], "a,b"]);
     });
 
-    test("the work of client.transact is warned of if it uses the pool", async () => {
-      const { client, put } = open(route);
-      const warnings = watchWarnings();
-      await client.transact(() => put("a"));
-      expect(warnings()).toEqual([expect.stringMatching(/^NEMCON_CLIENT_TRANSACT.*service\.transact/)]);
+    test("the work of client.transact can't write through the pool", async () => {
+      const { client, put, items } = open(route);
+      await expect(client.transact(() => put("a"))).rejects.toThrow("service.transact");
+      expect(await items()).toBe("");
     });
   });
 
@@ -194,18 +193,23 @@ describe.skipIf(isMissing("postgres"))("with a cluster of its own", () => {
     expect(await items()).toBe("a,late");
   });
 
-  test("work whose client is closed still runs, with a warning", async () => {
+  test("after an outcome that can't be learned only the work of afterDecision runs", async () => {
     const { cluster, enlisted } = await enlistedShop(server());
     const client = connect(cluster.coordinator.address);
     const { service } = enlisted({ client, participant: "shop", route: "branch" });
     const work = vi.fn<(outcome: string) => void>();
     const tx = await cluster.client.begin();
-    await tx.on("shop").invite((ticket) => service.join(ticket, () => service.afterDecision(work)));
+    const defer = () => {
+      service.afterDecision(work);
+      service.onAbort(() => work("onAbort"));
+      service.afterCommit(() => work("afterCommit"));
+    };
+    await tx.on("shop").invite((ticket) => service.join(ticket, defer));
     const warnings = watchWarnings();
     client.close();
     await service.drain();
     await tx.abort();
-    expect([work.mock.calls, warnings()]).toEqual([[["aborted"]], [saying("NEMCON_DECISION_UNKNOWN")]]);
+    expect([work.mock.calls, warnings()[0]]).toEqual([[["unknown"]], saying("NEMCON_DECISION_UNKNOWN")]);
   });
 
   test("the branch route has the transaction's deadline, unless a callee has chosen its own", async () => {

@@ -11,7 +11,7 @@ import * as grpc from "@grpc/grpc-js";
 import { generate } from "selfsigned";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { EnlistOptions } from "../../../../orm/index.ts";
-import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
+import { patchingHttp } from "../../../orm/globals.ts";
 import { refuse, saying } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
@@ -19,16 +19,17 @@ import { bytesOf, grpcClient, HEALTH, LIST, SELL, serveGrpc, withCode, type Hand
 import { sharedShops } from "./shop.ts";
 
 const { status } = grpc;
+const CONFLICT = "DO $$ BEGIN RAISE SQLSTATE '40001'; END $$";
 const carrying = (ticket: string) => grpc.Metadata.fromHttp2Headers({ "nemcon-ticket": ticket });
 
 type Post = (url: string, body: string, headers?: Record<string, string>) => Promise<unknown>;
 const POSTS: Record<string, Post> = {
-  fetch: (url, body, headers = {}) => fetch(url, { method: "POST", body, headers }),
+  fetch: async (url, body, headers = {}) => (await fetch(url, { method: "POST", body, headers })).status,
   "node:http": async (url, body, headers = {}) => {
     const request = httpRequest(url, { method: "POST", headers });
     request.write("item=");
     const [response] = await once(request.end(body), "response");
-    response.resume();
+    return response.resume().statusCode;
   },
 };
 
@@ -83,18 +84,44 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     expect([outcome, ...seen]).toMatchObject([{ value: outcome.transaction }, saying("step=1, left-ms="), true]);
   });
 
-  test("the codes of a 4xx continue, all others abort, and the application gets the handler's code", async () => {
+  test("only an accepted code of a 4xx commits, and the application gets the handler's code", async () => {
     const { transact, sell, hooks, items } = await overGrpc();
-    const continuing = new Set([3, 5, 6, 7, 8, 9, 10, 11, 16]);
+    const refusals = new Set([3, 5, 6, 7, 8, 9, 10, 11, 16]);
+    const accepting = grpc.Metadata.fromHttp2Headers({ "nemcon-accept": "400, 401, 403, 404, 409, 429" });
     for (let code = 1; code <= 16; code += 1) {
       hooks.after = () => Promise.reject(withCode(code));
       const heard: unknown[] = [];
-      const { kind } = await transact(async () => heard.push(await sell("a")));
-      expect([...heard, kind, await items()]).toEqual([
+      const ended = (metadata?: grpc.Metadata) =>
+        transact(async () => heard.push(await sell("a", metadata))).then(({ kind }) => kind, String);
+      expect([await ended(), await items(), await ended(accepting), await items(), ...heard]).toEqual([
+        ...(refusals.has(code) ? [saying("Nemcon-Accept"), "", "committed", "a"] : ["aborted", "", "aborted", ""]),
         status[code],
-        ...(continuing.has(code) ? ["committed", "a"] : ["aborted", ""]),
+        status[code],
       ]);
     }
+  });
+
+  test("a gRPC server without the interceptor gets no call", async () => {
+    const { callee, naming, items } = open();
+    const address = await serveGrpc([], (text) => callee.put(text));
+    const { sell } = grpcClient(address);
+    const outcome = await naming({ [`grpc://${address}`]: "called" }).service.transact(() => sell("a"));
+    expect([outcome, await items()]).toMatchObject([{ kind: "aborted", detail: saying("was not sent") }, ""]);
+  });
+
+  test("a gRPC call to another address keeps the work from running again, and so does one of a gRPC callee", async () => {
+    const { transact, sell, hooks, callee, caller } = await overGrpc();
+    const charged: string[] = [];
+    const provider = grpcClient(await serveGrpc([], async (text) => charged.push(text)));
+    hooks.after = () => provider.sell("by the callee").then(() => callee.pool.query(CONFLICT));
+    const outcomes = [
+      await transact(() => provider.sell("own").then(() => caller.pool.query(CONFLICT))),
+      await transact(() => sell("a")),
+    ];
+    expect(outcomes).toMatchObject(
+      outcomes.map(() => ({ reason: "CONFLICT", retryable: false, detail: saying(SELL) })),
+    );
+    expect(charged).toEqual(["own", "by the callee"]);
   });
 
   test("a gRPC callee answers only after its part has ended, and a careless caller can't commit a failed call", async () => {
@@ -114,7 +141,7 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
   test("a gRPC callee's conflict is retried, although the caller throws for the status", async () => {
     const { transact, sell, hooks, callee, items } = await overGrpc();
     const texts = ["first", "second"];
-    hooks.after = async (text) => text === "first" && callee.pool.query("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$");
+    hooks.after = async (text) => text === "first" && callee.pool.query(CONFLICT);
     const outcome = await transact(async () => (await sell(texts.shift()!)) === "second" || refuse());
     expect([outcome.kind, await items()]).toEqual(["committed", "second"]);
   });
@@ -261,7 +288,8 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
         "a",
       ]);
       refusals.push(withCode(status.ABORTED));
-      const refused = await transact(() => sell("b").catch(String), { shared });
+      const accepting = grpc.Metadata.fromHttp2Headers({ "nemcon-accept": "409" });
+      const refused = await transact(() => sell("b", accepting).catch(String), { shared });
       expect([refused, await items()]).toMatchObject([{ value: saying("ABORTED") }, "b"]);
     },
   );
@@ -285,15 +313,20 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
 
   test("the longest prefix of whole segments names the participant", async () => {
     const { url, service, items } = await behindGateway();
-    const warnings = watchWarnings();
     const work = async () => {
       for (const path of ["/a/b", "/a/b/c", "//%63/d", "/c?e", "/cd", "/C/d"]) await fetch(url + path);
       throw new Error("no");
     };
     expect([await service.transact(work).catch(String), await items()]).toEqual(["Error: no", "/C/d,/cd"]);
-    expect(warnings()).toEqual(
-      ["cd", "C"].map((path) => saying(`NEMCON_UNNAMED_ORIGIN A call to ${url}/${path} carries no ticket`)),
-    );
+  });
+
+  test.for(Object.entries(POSTS))("a write by %s to another spelling or path is refused", async ([, post]) => {
+    const { url, service, items } = await behindGateway();
+    for (const other of [`${url}/cd`, `${url.replace("127.0.0.1", "localhost")}/c`])
+      await expect(service.transact(() => post(other, "a").catch(String))).rejects.toThrow("would commit alone");
+    expect(await items()).toBe("");
+    await service.transact(() => service.outside(() => post(`${url}/cd`, "a")));
+    expect(await items()).toBe("/cd");
   });
 
   test("an outage is retryable, and runs again only if the client repeats that call, at most three times", async () => {
@@ -311,73 +344,42 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     expect(await service.transact(retrying)).toMatchObject({ reason: "NOT_JOINED", retryable: false });
   });
 
-  test("a repeat after a gateway's refusal commits once, also from a joined request", async () => {
+  test.for(Object.entries(POSTS))("a repeat by %s after a gateway's refusal runs the work again", async ([, post]) => {
     const refusals = [429, 401];
-    const { url, service, retrying, calling, items } = await behindGateway(refusals);
-    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1"]);
-    refusals.push(408);
-    expect([await calling("commit", (ticket) => service.join(ticket, retrying)), await items()]).toEqual([
-      ["committed", undefined],
-      "/c?1",
-    ]);
-    refusals.push(429, 404);
-    expect(await service.transact(() => fetch(`${url}/c`))).toMatchObject({ reason: "NOT_JOINED" });
-    expect([await service.transact(retrying), await items()]).toMatchObject([{ reason: "NOT_JOINED" }, ""]);
-  });
-
-  test.for(Object.entries(POSTS))("only the same request by %s makes up for a refused one", async ([, post]) => {
-    const refusals: number[] = [];
     const { url, service, items } = await behindGateway(refusals);
-    const after = async (refusal: number, path: string, body: string, headers = {}) => {
-      refusals.push(refusal);
-      const work = () => post(`${url}/c`, "a").then(() => post(url + path, body, headers).catch(String));
-      return { ...(await service.transact(work, { attempts: 1 })), items: await items() };
-    };
-    const lost = { reason: "NOT_JOINED", items: "" };
-    expect(await after(429, "/c", "b")).toMatchObject(lost);
-    expect(await after(429, "/c?b", "a")).toMatchObject(lost);
-    expect(await after(401, "/c", "a", { tenant: "b" })).toMatchObject({ ...lost, retryable: true });
-    expect(await after(429, "/c", "a", { authorization: "b" })).toMatchObject({ ...lost, retryable: true });
-    expect(await after(401, "/c", "a", { authorization: "b" })).toMatchObject({ items: "/c" });
-    expect(await after(429, "/c", "a", { traceparent: "b" })).toMatchObject({ items: "/c" });
-  });
-
-  test("a repeat whose body can't be compared makes the work run again", async () => {
-    const { url, service, items } = await behindGateway([429]);
-    const upload = () => fetch(`${url}/c`, { method: "POST", body: new Blob(["a"]).stream(), duplex: "half" });
     let runs = 0;
-    await service.transact(async () => {
+    const retrying = async () => {
       runs += 1;
-      if (!(await upload()).ok) await upload();
-    });
-    expect([runs, await items()]).toEqual([2, "/c"]);
-  });
-
-  test("only the same message makes up for a refused gRPC call, also after other calls", async () => {
-    const { callee, naming, items } = open();
-    let refusals = 0;
-    const address = await serveGrpc(
-      [
-        (method, call) =>
-          refusals > 0 ? new grpc.ServerInterceptingCall(call) : callee.service.grpcInterceptor(method, call),
-      ],
-      (text) => (refusals-- > 0 ? Promise.reject(withCode(status.RESOURCE_EXHAUSTED)) : callee.put(text)),
-    );
-    const { service } = naming({ [`grpc://${address}`]: "called" });
-    const { sell } = grpcClient(address);
-    const selling = async (...texts: string[]) => {
-      refusals = 1;
-      const { kind } = await service.transact(async () => {
-        for (const text of texts) await sell(text);
-      });
-      return [kind, await items()];
+      if ((await post(`${url}/c`, "a")) !== 200) await post(`${url}/c`, "a");
     };
-    expect(await selling("a", "b")).toEqual(["aborted", ""]);
-    expect(await selling("a", "b", "a")).toEqual(["committed", "a,b"]);
+    // The first two refusals meet the probe, and the next one the call itself.
+    expect([(await service.transact(retrying)).kind, runs, await items()]).toEqual(["committed", 3, "/c"]);
+    refusals.push(408);
+    expect([(await service.transact(retrying)).kind, runs, await items()]).toEqual(["committed", 5, "/c"]);
+    refusals.push(429);
+    await expect(service.transact(() => post(`${url}/c`, "a"))).rejects.toThrow("answered 429");
   });
 
-  test("a service that has joined before its 429 keeps that part when the call is repeated", async () => {
+  test("a gRPC call that is repeated after a gateway's refusal runs the work again", async () => {
+    const { callee, naming, items } = open();
+    let refusals = 1;
+    const refusing: grpc.ServerInterceptor = (_, call) =>
+      new grpc.ServerInterceptingCall(call, {
+        start: (next) =>
+          next({ onReceiveMetadata: () => call.sendStatus({ code: status.RESOURCE_EXHAUSTED, details: "" }) }),
+      });
+    const address = await serveGrpc(
+      [(method, call) => (refusals-- > 0 ? refusing : callee.service.grpcInterceptor)(method, call)],
+      (text) => callee.put(text),
+    );
+    const { sell } = grpcClient(address);
+    const { service } = naming({ [`grpc://${address}`]: "called" });
+    const outcome = await service.transact(async () => (await sell("a")) !== "RESOURCE_EXHAUSTED" || sell("a"));
+    expect([outcome.kind, refusals < 0, await items()]).toEqual(["committed", true, "a"]);
+  });
+
+  test("a service that has written before its 429 keeps only the repeat's write", async () => {
     const { service, retrying, items } = await behindGateway([], [429]);
-    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1,/c?1 refused"]);
+    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1"]);
   });
 });

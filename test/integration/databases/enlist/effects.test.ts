@@ -147,7 +147,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     const warnings = watchWarnings();
     const origin = await serveHttp((request, response) =>
       service.middleware(request, response, async () => {
-        if (request.url === "/exempt") await service.transact(() => put("hook"), { key: undefined as Untyped });
+        if (request.url === "/exempt") await service.transact(() => put("hook"));
         else await put("order").then(() => service.atomic(refuse).catch(String));
         if (request.url === "/meant") service.setRollbackOnly();
         response.writeHead(request.url === "/declined" ? 402 : 201).end();
@@ -157,10 +157,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     for (const path of ["/hidden", "/declined", "/meant", "/exempt"])
       statuses.push((await fetch(origin + path, { method: "POST", headers: { "idempotency-key": path } })).status);
     expect([statuses, await items()]).toEqual([[500, 402, 201, 201], "hook"]);
-    expect(warnings()).toEqual([
-      expect.stringContaining("work of atomic"),
-      expect.stringContaining("identifies no event"),
-    ]);
+    expect(warnings()).toEqual([expect.stringContaining("work of atomic")]);
   });
 
   test.for(["send", "afterCommit"])("the %s of a branch that outlives its local rollback aborts", async (call) => {
@@ -261,11 +258,11 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     expect((await endOf(own)).slice(1).map(Number)).toEqual(bodies.map(Number));
   });
 
-  test("a transaction of the client's own is not the request's", async () => {
+  test("a transaction of the client's own, in outside, is not the request's", async () => {
     const own = enlisted();
     const alone = async () => {
       await own.service.send("events", "dropped");
-      await own.client.transact((tx) => tx.on("shop").send("events", "alone"));
+      await own.service.outside(() => own.client.transact((tx) => tx.on("shop").send("events", "alone")));
     };
     await own.joined("abort", () => own.local(alone));
     expect(await endOf(own)).toEqual(["", "alone"]);

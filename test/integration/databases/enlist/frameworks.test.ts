@@ -8,7 +8,9 @@ import { gzipSync } from "node:zlib";
 import { Hono } from "hono";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../../client/index.ts";
-import { enlist, hasGraphqlErrors, type EnlistOptions } from "../../../../orm/index.ts";
+import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
+import { hasGraphqlErrors } from "../../../../orm/request-rules.ts";
+import type { JoinedResponse } from "../../../../orm/enlist/options.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { refuse, saying, TICKET } from "../../../orm/recording.ts";
 import { ownFolder } from "../../../orm/service.ts";
@@ -20,6 +22,7 @@ import { sharedOrms, type Untyped } from "./servers.ts";
 import { sharedShops, type Enlisted } from "./shop.ts";
 
 const FAILED = '{"data":null,"errors":[{"message":"no"}]}';
+const POST = { method: "POST" };
 const JSON_TYPE = { "Content-Type": "application/json" };
 
 const asking = (url: string) => async (ticket: string) => {
@@ -38,7 +41,12 @@ function serving(
 }
 
 test("only a GraphQL result with errors counts as one", () => {
-  const has = (body: string) => hasGraphqlErrors({ status: 200, body });
+  const has = (body: string) =>
+    hasGraphqlErrors({
+      status: 200,
+      header: (name) => (name === "content-type" ? "application/json" : ""),
+      bytes: () => Buffer.from(body),
+    });
   expect([FAILED, `[{"data":1},${FAILED}]`].map(has)).toEqual([true, true]);
   expect(
     ['{"errors":[]}', '{"data":{"errors":[1]}}', '{"errors":[1],"saved":2}', '"errors" <', '[null,"errors"]'].filter(
@@ -72,7 +80,7 @@ test("with the manual's option, Sentry exports no ticket in an error or a trace"
 
 describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const shop = sharedShops()("shop");
-  const need = sharedOrms("koa", "rxjs", "@trpc/client", "@trpc/server");
+  const need = sharedOrms("koa", "express", "fastify", "rxjs", "@trpc/client", "@trpc/server");
 
   function open(options: EnlistOptions = {}) {
     const own = shop();
@@ -210,20 +218,70 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       "compressed",
       (_, response) => response.writeHead(200, { ...JSON_TYPE, "Content-Encoding": "gzip" }).end(gzipSync(FAILED)),
     ],
-  ])("GraphQL errors, %s, are warned of, and roll back with the manual's option", async ([, answer]) => {
+  ])("GraphQL errors, %s, count as 400", async ([, answer]) => {
     const on = open();
-    expect(await on.calling("commit", asking(await serving(on, answer)))).toEqual(["committed", `200 ${FAILED}`]);
-    expect([await on.items(), on.warnings()]).toEqual(["a", [saying("rollbackIf: hasGraphqlErrors")]]);
+    const url = await serving(on, answer);
+    const { transact } = on.enlisted({ services: { [url]: "shop" } }).service;
+    await expect(transact(() => fetch(url, POST))).rejects.toThrow("answered 200 with errors, which counts as 400");
+    expect(await on.items()).toBe("");
+    const accepted = await transact(() => fetch(url, { ...POST, headers: { "Nemcon-Accept": "400" } }));
+    expect([accepted.kind, await on.items()]).toEqual(["committed", "a"]);
+  });
+
+  test("the manual's rollbackIf rolls back what only the service can tell from a success", async () => {
+    const on = open();
     const pool = new (need("pg").Pool)({ connectionString: on.url });
     onTestFinished(() => pool.end());
-    const service = await runExample("rollbackIf", { enlist, hasGraphqlErrors, pool }, "service");
-    const url = await serving({ service, put: (id) => on.put(id, pool) }, answer);
-    expect(await on.calling("commit", asking(url))).toEqual(["aborted", `200 ${FAILED}`]);
-    expect([await on.items(), on.warnings()]).toEqual(["", []]);
+    const service = await runExample("rollbackIf", { enlist, pool }, "service");
+    const url = await serving({ service, put: (id) => on.put(id, pool) }, (_, response) =>
+      response.end('{"ok":false}'),
+    );
+    expect([await on.calling("commit", asking(url)), await on.items()]).toEqual([["aborted", '200 {"ok":false}'], ""]);
+  });
+
+  type Rendering = (middleware: Untyped, work: (path: string) => Promise<unknown>) => Promise<RequestListener>;
+  const koaWith =
+    (isHandlerFirst: boolean): Rendering =>
+    async (middleware, work) => {
+      const render = (context: Untyped, next: Untyped) => next().catch(() => (context.body = "failed"));
+      const app = new (need("koa"))();
+      for (const each of isHandlerFirst ? [render, middleware] : [middleware, render]) app.use(each);
+      return app.use(async (context: Untyped) => (context.body = await work(context.path))).callback();
+    };
+
+  test.for<[string, Rendering]>([
+    [
+      "Express",
+      async (middleware, work) =>
+        need("express")()
+          .use(middleware, (_: Untyped, __: Untyped, next: Untyped) => next("anonymous"))
+          .use((_: Untyped, __: Untyped, ___: Untyped, next: Untyped) => next())
+          .use((request: Untyped, response: Untyped) => work(request.path).then((text) => response.send(text)))
+          .use((_: Untyped, __: Untyped, response: Untyped, ___: Untyped) => response.send("failed")),
+    ],
+    ["Koa, before the middleware", koaWith(true)],
+    ["Koa, after the middleware", koaWith(false)],
+    [
+      "Fastify",
+      async (middleware, work) => {
+        const app = need("fastify")().addHook("onRequest", middleware);
+        app.setErrorHandler((_: Untyped, __: Untyped, reply: Untyped) => reply.code(200).send("failed"));
+        await app.post("/:path", (request: Untyped) => work(request.url)).ready();
+        return app.routing;
+      },
+    ],
+  ])("an exception that is rendered as a success counts as 400: %s", async ([, rendering]) => {
+    const on = open();
+    const work = (path: string) => on.put("a").then(() => (path === "/throws" ? refuse() : "done"));
+    const url = await serveHttp(await rendering(on.service.middleware, work));
+    const { transact } = on.enlisted({ services: { [url]: "shop" } }).service;
+    await expect(transact(() => fetch(`${url}/throws`, POST))).rejects.toThrow("Nemcon-Accept: 400");
+    expect(await on.items()).toBe("");
+    expect([(await transact(() => fetch(`${url}/works`, POST))).kind, await on.items()]).toEqual(["committed", "a"]);
   });
 
   test.for([
-    [hasGraphqlErrors, "aborted", 200],
+    [({ body }: JoinedResponse) => body === FAILED, "aborted", 200],
     [() => false, "committed", 200],
     [() => expect.unreachable(), "aborted", 500],
     [(async () => false) as never, "aborted", 500],
@@ -257,7 +315,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     }
   });
 
-  test("a batch is warned of, and the manual's tRPC client keeps transactions apart", async () => {
+  test("a batch is refused, and the manual's tRPC client keeps transactions apart", async () => {
     const { service, put, enlisted, items, warnings } = open();
     const { router, procedure } = need("@trpc/server").initTRPC.create();
     const routes = router({ put: procedure.input(String).mutation(({ input }: Untyped) => put(input)) });
@@ -283,14 +341,12 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
         need("axios")
           .post(url, [{ jsonrpc: "2.0" }], { proxy: false })
           .catch(String),
-    ]) {
-      const fresh = watchWarnings();
-      await transact(call);
-      expect(fresh()).toEqual([saying("NEMCON_BATCHED_CALL")]);
-    }
+    ])
+      await expect(transact(call)).rejects.toThrow("is a batch");
+    expect(await items()).toBe("");
   });
 
-  test("client.transact is warned of for a call without a ticket, and not for work that joins or is meant to be outside", async () => {
+  test("client.transact may read, join and work outside", async () => {
     const on = open();
     const url = await serving(on);
     const { service, put } = on.enlisted({ services: { [url]: "shop" } });
@@ -302,16 +358,30 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     });
     if (outcome.kind === "committed") await outcome.value();
     expect([await on.items(), on.warnings()]).toEqual(["a,b,c,later", []]);
-    await on.client.transact(() => fetch(url));
-    expect(on.warnings()).toEqual([saying("NEMCON_CLIENT_TRANSACT")]);
+    expect(await on.client.transact(() => on.value("SELECT count(*) FROM item"))).toMatchObject({ value: "0" });
   });
 
-  test("strict refuses the writes and calls of client.transact, also within a plain request", async () => {
+  test.for([false, true])("the writes and calls of client.transact are refused; strict: %s", async (strict) => {
     const on = open();
     const url = await serving(on);
-    const { service, put } = on.enlisted({ services: { [url]: "shop" }, strict: true });
-    for (const work of [() => put("b"), () => fetch(url), () => need("axios").get(url, { proxy: false })])
+    const { service, put, value } = on.enlisted({ services: { [url]: "shop" }, strict });
+    for (const work of [
+      () => put("b"),
+      () => value("SELECT add_item('c')"),
+      () => fetch(url, POST),
+      () => need("axios").post(url, "", { proxy: false }),
+    ])
       await expect(service.join(null, () => on.client.transact(work))).rejects.toThrow("service.transact");
     expect(await on.items()).toBe("");
+  });
+
+  test("a transaction of the client within a service's own is refused, unless it is outside", async () => {
+    const { service, client, items } = open();
+    const inner = () => client.transact((tx) => tx.on("shop").sql("INSERT INTO item VALUES ('a')"));
+    for (const work of [inner, () => client.begin()] as (() => Promise<unknown>)[])
+      await expect(service.transact(() => work().catch(String))).rejects.toThrow("would commit alone");
+    expect(await items()).toBe("");
+    await service.transact(() => service.outside(inner).then(refuse)).catch(String);
+    expect(await items()).toBe("a");
   });
 });

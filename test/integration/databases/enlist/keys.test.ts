@@ -1,7 +1,6 @@
 /** The keys of enlisted services, and the header Idempotency-Key (docs/use/keys.md). */
 
 import { randomBytes, randomUUID } from "node:crypto";
-import { readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
@@ -11,7 +10,6 @@ import { Hono } from "hono";
 import Database from "better-sqlite3";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { parse } from "yaml";
 import { embed } from "../../../../embedded/index.ts";
 import { storedKeyOf } from "../../../../orm/enlist/requests/keys/request.ts";
 import { enlist, enlistSqlite, type Service, type EnlistOptions } from "../../../../orm/index.ts";
@@ -28,9 +26,15 @@ import { sharedShops } from "./shop.ts";
 const idempotency = {
   user: (request: Untyped) => request.headers?.authorization ?? request.req?.header("authorization"),
 };
-const refusals: { status: number; stored: boolean; steps: string[] }[] = parse(
-  readFileSync(new URL("../../../contract/refusals.yaml", import.meta.url), "utf8"),
-);
+const WRITE = "INSERT INTO item VALUES ('a')";
+/** A handler takes the steps, and answers with the status. `kept` is what two requests leave of its rows and messages. */
+const refusals = [
+  ...[408, 409, 425, 429].map((status) => ({ status, steps: [WRITE, "SEND"], stored: false, kept: ["", []] })),
+  { status: 401, steps: [WRITE, "GET", "SEND"], stored: false, kept: ["a", [1, 1]] },
+  { status: 403, steps: [WRITE, "POST"], stored: false, kept: ["", []] },
+  { status: 404, steps: [WRITE, "GET", "SEND"], stored: true, kept: ["a", [1]] },
+  { status: 402, steps: [WRITE, "POST", "SEND"], stored: false, kept: ["", []] },
+];
 type Sent = Omit<RequestInit, "headers"> & { readonly headers?: Record<string, string>; readonly path?: string };
 type Handler = (request: IncomingMessage, response: ServerResponse) => unknown;
 
@@ -445,21 +449,21 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   );
 
   describe.each(["own", "branch"] as const)("on the route %s", (route) => {
-    test.each(refusals)("a $status after $steps is stored: $stored", async ({ status, stored, steps }) => {
+    test.each(refusals)("a $status after $steps is stored: $stored", async ({ status, stored, steps, kept }) => {
       const callee = await serve(open({}, stock).service, (_, response) => response.end());
-      const { service, borrowing, client } = open({ route, services: { [callee]: "stock" } });
+      const { service, borrowing, client, items } = open({ route, services: { [callee]: "stock" } });
       const url = await serve(service, async (_, response) => {
         await borrowing(async (db) => {
           for (const step of steps)
             if (step === "SEND") await service.send("events", 1);
-            else if (step === "CALL") await fetch(callee);
-            else await db.query(step.replace("ROWS", "item").replace("WRITE", "add_item")).catch(String);
+            else if (step === WRITE) await db.query(`${step} ON CONFLICT DO NOTHING`);
+            else await fetch(callee, { method: step });
         });
         response.writeHead(status).end("no");
       });
       const { post } = caller(url);
       expect([await post(), await post()]).toEqual([`${status} no`, `${status} no${stored ? " again" : ""}`]);
-      expect(await takeMessages(client, "shop")).toEqual(stored && steps.includes("SEND") ? [1] : []);
+      expect([await items(), await takeMessages(client, "shop")]).toEqual(kept);
     });
   });
 
@@ -531,12 +535,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   });
 
   test("a request with a ticket follows its caller, and a key is no ticket", async () => {
-    const { post, calling, items, warnings } = await counting();
-    expect(await calling("abort", (ticket) => post({ headers: { "nemcon-ticket": ticket } }))).toEqual([
-      "aborted",
-      "200 1",
-    ]);
-    expect([await items(), warnings()]).toEqual(["", [expect.stringContaining("NEMCON_KEY_IGNORED")]]);
+    const { post, calling, items } = await counting();
+    const call = (ticket: string) => post({ headers: { "nemcon-ticket": ticket, "nemcon-call": "keyed=1" } });
+    expect([await calling("abort", call), await items()]).toEqual([["aborted", "200 1"], ""]);
     expect(await (await counting({ required: true })).post()).toBe("400 TICKET_REFUSED");
   });
 

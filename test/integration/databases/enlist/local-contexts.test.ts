@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { enlist, prismaExtension, type Service } from "../../../../orm/index.ts";
-import { watchWarnings } from "../../../orm/globals.ts";
 import { refuse } from "../../../orm/recording.ts";
 import { shared } from "../../../orm/shared.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -87,9 +86,8 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
       await expect(both).rejects.toThrow("use a loop");
     });
 
-    test("its rollback does not silently drop the message of work that has begun before it", async () => {
+    test("its rollback does not drop the message of work that has begun before it", async () => {
       const { service, local } = await connect(orm);
-      const warnings = watchWarnings();
       const begun = Promise.withResolvers<void>();
       const work = async () => {
         const earlier = begun.promise.then(() => service.send("events", 1));
@@ -97,10 +95,8 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
           begun.resolve();
           await earlier.then(refuse);
         }).catch(String);
-        return warnings().join();
       };
-      const isUnseen = orm === "drizzle" || orm === "manual knex";
-      expect(await service.atomic(work).catch(String)).toContain(isUnseen ? "NEMCON_DROPPED_EFFECT" : "ran beside it");
+      await expect(service.atomic(work)).rejects.toThrow("ran beside it");
     });
 
     test.for(["service", "tx"])("a branch that outlives its rollback commits no message of %s.send", async (way) => {
@@ -125,7 +121,9 @@ describe.skipIf(isMissing("postgres"))("the code of a local transaction", () => 
         await service.send("events", body);
       };
       const work = async () => {
-        await local(() => send("undone").then(refuse)).catch(String);
+        // These hide their transactions' code, so they have to send after a transaction that may roll back.
+        const isUnseen = orm === "drizzle" || orm === "manual knex";
+        await local(() => (isUnseen ? nextTurn() : send("undone")).then(refuse)).catch(String);
         await Promise.all([send("a"), send("b")]);
         await local(() => Promise.all([send("c"), send("d")]));
       };

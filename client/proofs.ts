@@ -1,0 +1,43 @@
+/** The addresses whose services have lately shown that they join (docs/use/calls.md#the-probe). */
+
+import { isProof, isStubTicket, type CallAnswer } from "../runtime/values/index.ts";
+import type { Time } from "./time.ts";
+
+/** A rollout may put a service without the middleware behind a proven address. This bounds the harm. */
+const VALID_MS = 10_000;
+
+export class Proofs {
+  /** When each address was proven, the oldest first. */
+  private readonly proven = new Map<string, { readonly participant: string; readonly atMs: number }>();
+  private readonly time: Pick<Time, "nowMs">;
+
+  constructor(time: Proofs["time"]) {
+    this.time = time;
+  }
+
+  /** Calls do not share a probe that is under way, since its answer may depend on a call's credentials. */
+  async check<Answer extends CallAnswer>(
+    participant: string,
+    address: string,
+    ticket: string,
+    probe: () => Promise<Answer>,
+  ): Promise<Answer | null> {
+    const atMs = this.time.nowMs();
+    for (const [oldest, proof] of this.proven) {
+      if (atMs - proof.atMs < VALID_MS) break;
+      this.proven.delete(oldest);
+    }
+    if (this.proven.has(address) || isStubTicket(ticket)) return null;
+    const answer = await probe();
+    if (!isProof(answer)) return answer;
+    this.proven.delete(address);
+    this.proven.set(address, { participant, atMs: this.time.nowMs() });
+    return null;
+  }
+
+  /** To be called when a transaction has aborted since a service has not joined. @param participant null: it is not known */
+  end(participant: string | null): void {
+    for (const [address, proof] of this.proven)
+      if (participant === null || proof.participant === participant) this.proven.delete(address);
+  }
+}

@@ -1,0 +1,105 @@
+/**
+ * What the answer to a call with a ticket means for its transaction (docs/use/aborts.md#what-a-status-does). Whoever sends
+ * the ticket judges the answer by these rules: `enlist`, a branch's `fetch`, or the proxy.
+ */
+
+import { NemconError } from "../errors/index.ts";
+import { FailedCall, FAILURE_HEADER, printable, ROLLBACK_HEADER } from "./failed-call.ts";
+
+/** A header of a call: the statuses from 400 to 499 that count as its successes. */
+export const ACCEPT_HEADER = "Nemcon-Accept";
+/** A header of a response: its request has done what no rollback undoes, so the transaction must not run again. */
+export const ONCE_HEADER = "Nemcon-Once";
+/** A header from the proxy to its application: the loopback ports at which a call joins. */
+export const CALL_PORTS_HEADER = "Nemcon-Call-Ports";
+/** A malformed ticket. A service that joins refuses it, and runs no handler. */
+export const PROBE = "probe";
+
+export interface CallAnswer {
+  /** Of HTTP, also for a gRPC call. */
+  readonly status: number;
+  /** The header Nemcon-Failure. */
+  readonly failure?: string | undefined;
+  /** The header Nemcon-Rollback. */
+  readonly rollback?: "always" | "after-call" | undefined;
+  /** The header Nemcon-Once. */
+  readonly once?: string | undefined;
+}
+
+const SAFE_METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "TRACE"]);
+/** After these statuses clients send the same call again. */
+const REPEATED: ReadonlySet<number> = new Set([401, 408, 429]);
+const OF_OUTAGE: ReadonlySet<number> = new Set([502, 503, 504]);
+/** These describe a body, which a probe lacks. */
+export const OF_BODY = /^(?:content-.*|transfer-encoding|expect)$/i;
+
+export function mayWrite(method: string): boolean {
+  return !SAFE_METHODS.has(method.toUpperCase());
+}
+
+/** @param header gets a name in lower case */
+export function answerOf(status: number, header: (name: string) => unknown): CallAnswer {
+  const text = (name: string): string | undefined => {
+    const value = header(name.toLowerCase());
+    return typeof value === "string" && value !== "" ? printable(value) : undefined;
+  };
+  const said = text(ROLLBACK_HEADER);
+  // A value that is not known must not commit.
+  const rollback = said === undefined || said === "after-call" ? said : "always";
+  return { status, failure: text(FAILURE_HEADER), rollback, once: text(ONCE_HEADER) };
+}
+
+/** @param header the value of Nemcon-Accept @returns null: it is malformed */
+export function acceptedIn(header: string | null | undefined): number[] | null {
+  const words = header ? header.split(",").map((word) => word.trim()) : [];
+  return words.every((word) => /^4\d\d$/.test(word)) ? words.map(Number) : null;
+}
+
+export function malformedAccept(call: string): NemconError {
+  const message = `The header ${ACCEPT_HEADER} of ${call} must list statuses from 400 to 499, such as "404, 409".`;
+  return new NemconError("INVALID_REQUEST", message);
+}
+
+/** An exception that is rendered as a success counts as 400, and so does a GraphQL result with errors. */
+export function countedStatus({ status, rollback }: CallAnswer): number {
+  return status < 400 && rollback === "after-call" ? 400 : status;
+}
+
+export function isSuccess(answer: CallAnswer, accepted: readonly number[] = []): boolean {
+  const status = countedStatus(answer);
+  return status < 400 || accepted.includes(status);
+}
+
+/** Whether the transaction aborts at once. A refused ticket has the status 400, and may be due to a restart, which is retried. */
+export function isFailedCall(answer: CallAnswer): boolean {
+  return answer.status >= 500 || isProof(answer);
+}
+
+/** Whether clients send a call again after this answer. */
+export function invitesRepeat({ status }: CallAnswer): boolean {
+  return REPEATED.has(status);
+}
+
+/** Why a transaction does not commit after this answer to a call that may write. */
+export function refusalOf(call: string, answer: CallAnswer): string {
+  const status = countedStatus(answer);
+  const how = status === answer.status ? status : `${answer.status} with errors, which counts as ${status}`;
+  return `${call} answered ${how}, so the transaction rolls back. To go on after that, send the header ${ACCEPT_HEADER}: ${status} with the call.`;
+}
+
+/** Whether this answer to a probe shows that the service joins. */
+export function isProof({ failure }: CallAnswer): boolean {
+  return failure?.startsWith("TICKET_REFUSED") === true;
+}
+
+/** Whether the call would have got the same answer as its probe, so that the application should see it, and may retry. */
+export function standsForCall({ status }: CallAnswer): boolean {
+  return REPEATED.has(status) || OF_OUTAGE.has(status);
+}
+
+/** @param optOut how this sender turns the probe off */
+export function unproven(call: string, { status }: CallAnswer, optOut: string): FailedCall {
+  return new FailedCall(
+    `${call} was not sent, since its service answered a probe with ${status}, and would commit alone. Put nemcon's middleware before its routes, and let gateways pass HEAD and Nemcon-Ticket; or else set ${optOut}.`,
+  );
+}
