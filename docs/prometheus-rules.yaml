@@ -108,7 +108,7 @@ groups:
         expr: nemcon_parked_messages > 0
         annotations:
           summary: "{{ $value }} messages of {{ $labels.topic }} at {{ with $labels.node }}{{ . }}@{{ end }}{{ $labels.instance }} are parked for {{ $labels.consumer }}"
-          description: "nemcon messages --parked says why. Mend the cause and retry them, or drop them."
+          description: "nemcon messages --parked says why. Their keys wait. Mend the cause and retry them, or drop them."
           runbook_url: operate/operations.md#nemconparkedmessages
 
       - alert: NemconOutboxStuck

@@ -166,6 +166,7 @@ function prepareOwnNode(
     const { times } = config;
     const limits = {
       messageBytes: config.messages.maxBytes,
+      messageKeepMs: config.messages.keepMs,
       keyBytes: config.keys.maxBytes,
       keyKeepMs: config.keys.keepMs,
       nameBytes: config.names.maxBytes,

@@ -41,7 +41,7 @@ class Reservation {
   private readonly attempts: Attempts;
   private readonly window: Window;
   private readonly underWay = new Set<Pending>();
-  /** Messages that keep their keys until a transaction has parked them with this reason; null: their retry was accepted. */
+  /** Messages that keep their keys until a transaction has parked them with this reason; null: an accepted retry. */
   private readonly unsettled = new Map<Pending, string | null>();
   /** Messages under way that an operator has skipped, parked or dropped. */
   private readonly withdrawn = new WeakSet<Pending>();
@@ -54,6 +54,10 @@ class Reservation {
   private renewedMs: number | null = null;
   private askedForRetriesMs = 0;
   private settledCount = 0;
+  /** How many messages have left the window as parked. A page that was under way then may have later ones of their keys. */
+  private parkedCount = 0;
+  /** Whether more retries may follow those of the last page. */
+  private hadRetries = false;
   private committedPosition = 0;
   private carried = 0;
   private toldFailure = "";
@@ -184,7 +188,7 @@ class Reservation {
       this.attempts.noteAccepted(attempt, this.time.nowMs());
       this.carried += 1;
       if (wasParked) this.unsettled.set(pending, null);
-      else this.window.remove(pending);
+      this.window.remove(pending);
     } else if (!cut.aborted && this.attempts.noteFailed(attempt, answer, this.time.nowMs()))
       this.unsettled.set(pending, `${answer.why}.`);
     if (this.withdrawn.has(pending)) this.withdraw((each) => each === pending);
@@ -221,17 +225,17 @@ class Reservation {
   private async read(): Promise<void> {
     const { window, time } = this;
     const hasRoom = (): boolean => window.hasRoom && !this.isEnding;
-    const waitMs = window.hasRetries ? TICK_MS : RENEW_MS;
+    const waitMs = window.hasRetries || this.hadRetries ? TICK_MS : RENEW_MS;
     if (!(await this.sleep(waitMs, hasRoom))) return;
     // The participant lists retried messages only in an empty page.
     const wantsNew = this.renewedMs === null || (hasRoom() && time.nowMs() - this.askedForRetriesMs < waitMs);
-    const { settledCount } = this;
+    const { settledCount, parkedCount } = this;
     const after = wantsNew ? window.readThrough : END_OF_TOPIC;
     const page = await this.consumer.read(after, wantsNew ? waitMs : 0, this.drained.signal);
     if (!page.allLanes.isReserved) return this.renewedMs === null ? undefined : this.end();
     this.renewedMs = time.nowMs();
     this.attempts.repeatsThrough = page.allLanes.repeatsThrough;
-    if (wantsNew) window.addNew(page);
+    if (wantsNew && parkedCount === this.parkedCount) window.addNew(page);
     this.followOperators(page);
     // An answer may list a retry that has been settled since the request.
     if (page.through === after && settledCount === this.settledCount) this.updateRetries(page);
@@ -240,10 +244,11 @@ class Reservation {
   private async reread(): Promise<void> {
     const after = this.window.rereadAfter;
     if (after === null) return;
+    const { parkedCount } = this;
     const page = await this.consumer.reread(after, this.drained.signal);
     // The topic has fewer messages than were read, so its database has been replaced.
     if (page.through === after && after < this.window.readThrough) this.end();
-    this.window.addReread(after, page);
+    if (parkedCount === this.parkedCount) this.window.addReread(after, page);
   }
 
   /** Forgets the messages that an operator has skipped or parked. */
@@ -259,7 +264,9 @@ class Reservation {
     const due = new Set(retries.map(({ position }) => position));
     this.askedForRetriesMs = this.time.nowMs();
     this.withdraw(({ message, origin }) => origin === "retry" && !due.has(message.position));
-    for (const message of retries) this.window.addRetry(message);
+    const accepted = new Set(this.unsettled.keys().map(({ message }) => message.position));
+    for (const message of retries) if (!accepted.has(message.position)) this.window.addRetry(message);
+    this.hadRetries = retries.length > 0;
   }
 
   /** A message that is under way keeps its key until its answer. */
@@ -267,8 +274,13 @@ class Reservation {
     for (const pending of this.window.all()) {
       if (!isGone(pending) || this.unsettled.has(pending)) continue;
       if (this.underWay.has(pending)) this.withdrawn.add(pending);
-      else this.window.remove(pending);
+      else this.removeParked(pending);
     }
+  }
+
+  private removeParked(pending: Pending): void {
+    this.window.removeParked(pending);
+    this.parkedCount += 1;
   }
 
   private async store(): Promise<void> {
@@ -281,7 +293,7 @@ class Reservation {
       this.unsettled.delete(pending);
       this.settledCount += 1;
       // A message that is not parked stays in the window, so that no cursor passes it.
-      if (isStored || isRetry) window.remove(pending);
+      if (reason !== null && (isStored || isRetry)) this.removeParked(pending);
       const list = `nemcon messages ${source.topic} --at ${source.participant} --parked`;
       if (isStored && reason !== null) note(`${reason} The relay has parked message ${position}. See ${list}.`);
     }

@@ -51,7 +51,7 @@ export class RemoteConsumer {
     if (status === undefined || status.last === 0)
       return { kind: "unused", text: `${participant} has had no message of ${topic} yet. Is that the topic's name?` };
     if (status.last <= status.messages || status.consumers.some((each) => each.consumer === consumer)) return null;
-    const text = `The consumer "${consumer}" is new, and gets no messages of ${topic} up to the position ${status.last - status.messages}: they are no longer kept, since all earlier consumers have handled them.`;
+    const text = `The consumer "${consumer}" is new, and gets no messages of ${topic} up to the position ${status.last - status.messages}: all earlier consumers have handled them, and they are no longer kept (messages.keepMs).`;
     return { kind: "late", text };
   }
 
@@ -78,14 +78,14 @@ export class RemoteConsumer {
 
   /** @returns false: an operator has skipped the message @throws NemconError if it may not have committed */
   park(position: number, reason: string): Promise<boolean> {
-    return this.commit({ fail: { ...this.allLanes, after: 0, position, reason, attempts: 1 } });
+    return this.commit({ fail: { ...this.allLanes, after: 0, position, reason, attempts: 1 } }, "applied");
   }
 
   /** Ends the retry of a parked message. @param reason null: it was accepted @throws NemconError as `park` does */
   settleRetry(position: number, reason: string | null): Promise<boolean> {
     const { topic, consumer } = this.place;
     const state = reason === null ? "done" : "failed";
-    return this.commit({ parked: { topic, consumer, position, state, reason: reason ?? "" } });
+    return this.commit({ parked: { topic, consumer, position, state, reason: reason ?? "" } }, "applied");
   }
 
   /** If the request is lost, the reservation ends by itself. */
@@ -131,9 +131,10 @@ export class RemoteConsumer {
     return page as AllLanesPage;
   }
 
-  private async commit(operation: Operation): Promise<boolean> {
+  /** @param answerWhen "applied": every later read has to show the change */
+  private async commit(operation: Operation, answerWhen?: "applied"): Promise<boolean> {
     const branches = [{ participant: this.place.participant, operations: [operation] }];
-    const outcome = await this.client.submit({ branches, timeoutMs: REQUEST_MS });
+    const outcome = await this.client.submit({ branches, timeoutMs: REQUEST_MS, ...(answerWhen && { answerWhen }) });
     if (outcome.kind === "committed") return true;
     if (outcome.kind !== "aborted") throw new NemconError("DEADLINE_EXCEEDED", "Its position may not be stored yet.");
     if (outcome.reason === "CURSOR_MOVED" || outcome.reason === "STATEMENT_REFUSED") return false;

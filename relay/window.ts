@@ -116,6 +116,14 @@ export class Window {
     else if (pending.isCatchingUp === true || this.isFailing(pending)) this.noteHeldUp(head);
   }
 
+  /** Removes a message that stays parked. The later messages of its key are read again, which parks them behind it. */
+  removeParked(pending: Pending): void {
+    const queue = this.queues.get(queueName(pending.message)) ?? [];
+    const index = queue.indexOf(pending);
+    if (index >= 0) this.evict(queue.splice(index + 1));
+    this.remove(pending);
+  }
+
   /** Drops the large body of a message that has failed, or a few such messages would fill the window for good. */
   dropBody(pending: Pending): void {
     const { message, origin, weight } = pending;

@@ -15,7 +15,6 @@ interface OwnOptions {
   readonly local?: string;
   readonly subscribe?: readonly string[];
   readonly subscribeAtOnce?: number;
-  readonly subscribeParking?: "automatic" | "manual";
 }
 
 /** Any free port, and the coordinator of `nemcon dev`. */
@@ -49,12 +48,6 @@ export function define(command: Command, shell: Shell): void {
       "--subscribe-at-once <number>",
       "let each subscription have up to this many requests under way, one of each key; a failing message then holds up only its key",
       requestsAtOnce,
-    )
-    .addOption(
-      new Option(
-        "--subscribe-parking <how>",
-        "with --subscribe-at-once: manual lets a failing message hold up its key until it succeeds or you park it, so that no key changes its order (default: automatic)",
-      ).choices(["automatic", "manual"]),
     )
     .option(
       "--proxy <listen=application>",
@@ -109,11 +102,10 @@ export function define(command: Command, shell: Shell): void {
       "the header that tells tenants' keys apart, such as Host, or none if a retry under another host name may read the response",
     );
   withConfigOptions(command, "participant", usual).action(async (words: string[]) => {
-    const { local, subscribe = [], subscribeAtOnce: atOnce, subscribeParking: parking } = command.opts<OwnOptions>();
+    const { local, subscribe = [], subscribeAtOnce: atOnce } = command.opts<OwnOptions>();
     const subscribed = readSubscriptions(subscribe);
     const proxied = readProxy(command.opts<ProxyFlags>());
     if (atOnce !== undefined && subscribed.length === 0) throw usage("--subscribe-at-once needs --subscribe.");
-    if (parking !== undefined && atOnce === undefined) throw usage("--subscribe-parking needs --subscribe-at-once.");
     if (words.length === 0 && local === undefined)
       throw usage(
         "Give a command, such as nemcon sidecar --database app.db -- python app.py, or --local 127.0.0.1:7400 for an application that runs by itself.",
@@ -128,7 +120,6 @@ export function define(command: Command, shell: Shell): void {
       localListen: local,
       subscribed,
       atOnce,
-      parks: parking !== "manual",
       proxied,
     });
   });
@@ -139,7 +130,7 @@ export function define(command: Command, shell: Shell): void {
       "with its name in the cluster, and several coordinators",
     ],
     [
-      "nemcon sidecar --database app.db --outbox outbox --subscribe shop/orders=http://127.0.0.1:8080/events --subscribe-at-once 8 --subscribe-parking manual -- ./app",
+      "nemcon sidecar --database app.db --outbox outbox --subscribe shop/orders=http://127.0.0.1:8080/events --subscribe-at-once 8 -- ./app",
       "it sends by inserting into its table outbox, and gets the topic orders of the participant shop",
     ],
     [

@@ -328,7 +328,9 @@ export async function settleParked(
   shell.exitCode = await submitAlone(shell, coordinator, participant, { kind: "parked", ...parked, reason: "" });
   if (shell.exitCode !== 0) return;
   const fate =
-    parked.state === "again" ? `goes to a worker of ${consumer} once more, as soon as one runs` : "is dropped";
+    parked.state === "again"
+      ? `goes to a worker of ${consumer} once more, after all earlier messages of its key`
+      : "is dropped";
   shell.output.note(`Message ${position} of ${topic} ${fate}.`);
 }
 

@@ -44,6 +44,6 @@ export async function parkMessage(
   if (outcome.kind !== "committed") return;
   const retry = command(...about, "--as", consumer, "--retry", String(position));
   shell.output.note(
-    `Message ${position} of ${topic} is parked, and ${consumer} goes on without it. To deliver it later: ${retry}`,
+    `Message ${position} of ${topic} is parked, and ${consumer} goes on with other keys. To deliver it later: ${retry}`,
   );
 }

@@ -16,8 +16,6 @@ export interface SubscriptionsOptions {
   /** The consumer's name, which all replicas of the application share. */
   readonly consumer: string;
   readonly atOnce: number | undefined;
-  /** Whether a message that keeps failing is parked, so that its key goes on without it. */
-  readonly parks: boolean;
   /** Lets the application tell the sidecar's requests from those of others. */
   readonly token: string;
   readonly coordinators: readonly string[];
@@ -77,7 +75,7 @@ export class Subscriptions {
 
   /** Outwaits every failure but the application's own refusal of all events. */
   private async relay(client: ConnectedClient, source: Source, target: Target): Promise<void> {
-    const { consumer, atOnce, parks, log } = this.options;
+    const { consumer, atOnce, log } = this.options;
     const { signal } = this.stopped;
     const name = `The subscription ${source.participant}/${source.topic}`;
     const note = (text: string): void => log.warn(withoutTokens(`${name}: ${text}`));
@@ -85,8 +83,7 @@ export class Subscriptions {
     const onBegin = (): void => {
       if (logged === "") log.info(withoutTokens(`${name} delivers to ${target.address}`));
     };
-    const attempts = parks ? ATTEMPTS : Number.POSITIVE_INFINITY;
-    const options = { source, consumer, attempts, atOnce, signal, cut: this.cut.signal, note, onBegin };
+    const options = { source, consumer, attempts: ATTEMPTS, atOnce, signal, cut: this.cut.signal, note, onBegin };
     await this.register(new RemoteConsumer(client, source, consumer), name);
     await this.waitForPort(new URL(target.address), note);
     while (!signal.aborted)
@@ -101,7 +98,7 @@ export class Subscriptions {
       }
   }
 
-  /** Messages are kept only for known consumers, so this tries often, and does not wait for the application. */
+  /** Handled messages are kept only for a time, so this tries often, and does not wait for the application. */
   private async register(consumer: RemoteConsumer, name: string): Promise<void> {
     const { log } = this.options;
     const { signal } = this.stopped;

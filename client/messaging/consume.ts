@@ -25,7 +25,7 @@ export interface ReceivedMessage<Body = unknown> {
   /** The transaction that sent it. */
   readonly transaction: string;
   readonly committedAt: Date;
-  /** It could not be handled before, and somebody asked to try again: later messages may have been handled. */
+  /** It was parked, or has waited behind a parked message of its key. Later messages of other keys may have been handled. */
   readonly wasParked: boolean;
 }
 
@@ -43,7 +43,7 @@ export interface ConsumeOptions extends CallOptions {
   readonly atOnce?: number;
   /** The most messages in a batch. Default 100. */
   readonly most?: number;
-  /** After how many failures a message is parked, so that the next ones are handled. Default 10. */
+  /** After how many failures a message is parked, so that those of other keys are handled. Default 10. */
   readonly attempts?: number;
   /** Default: the coordinator's. */
   readonly protocol?: string;

@@ -3,6 +3,7 @@
 import type { Answer, NodeId } from "../../protocols/index.ts";
 import { NemconError, reasonForAbort, reasons } from "../../runtime/errors/index.ts";
 import {
+  ALL_LANES,
   limits,
   packWork,
   type FreeRequest,
@@ -10,11 +11,13 @@ import {
   type MessagesRequest,
   type ParkedMessage,
   type ParkedPlace,
+  type TableOperation,
   type TopicPage,
   type TopicStatus,
 } from "../../runtime/values/index.ts";
 import type { Caller, MessageService } from "../../service/index.ts";
 import type { Coordinator } from "../coordinator.ts";
+import type { SubmitCall } from "../transactions/calls.ts";
 
 export interface MessagesOptions {
   readonly coordinator: Pick<Coordinator, "checks" | "submits">;
@@ -34,8 +37,9 @@ export interface MessagesOptions {
 /** The answer is sent this much before the caller's deadline. */
 const MARGIN_MS = 100;
 const LONGEST_WAIT_MS = 60_000;
-const REGISTER_MS = 10_000;
+const SUBMIT_MS = 10_000;
 const APPLIED_MS = 50;
+const BEHIND_PARKED = "It waits behind a parked message of its key.";
 
 export class LocalMessages implements MessageService {
   private readonly options: MessagesOptions;
@@ -45,7 +49,18 @@ export class LocalMessages implements MessageService {
   }
 
   /** @throws NemconError UNKNOWN_PARTICIPANT, PARTICIPANT_UNREACHABLE, OVERLOADED, … */
-  async read({ identity, leftMs }: Caller, request: MessagesRequest): Promise<MessageBatch> {
+  async read(caller: Caller, request: MessagesRequest): Promise<MessageBatch> {
+    const first = await this.readRegistered(caller, request);
+    if (first.behindParked === undefined) return first;
+    await this.parkBehind(caller.identity ?? "", request, first.behindParked);
+    const { behindParked, ...next } = await this.readRegistered(caller, { ...request, waitMs: 0 });
+    // A page of all lanes that does not move on would say that the topic has ended.
+    if (behindParked === undefined || request.allLanes !== true) return next;
+    const message = `Messages of ${request.topic} are being parked behind earlier ones of their keys.`;
+    throw new NemconError("OVERLOADED", message, { retryAfterMs: APPLIED_MS });
+  }
+
+  private async readRegistered({ identity, leftMs }: Caller, request: MessagesRequest): Promise<MessageBatch> {
     const client = identity ?? "";
     const { coordinator, read } = this.options;
     if (request.lanes > limits.lanes) {
@@ -106,30 +121,50 @@ export class LocalMessages implements MessageService {
   /** Makes a consumer known before it reads: from then on no message is deleted that it has not taken. */
   private async register(caller: string, { participant, topic, consumer, lanes }: MessagesRequest): Promise<void> {
     const lane = { topic, consumer, lane: 0, lanes: Math.max(1, lanes) };
-    const work = packWork([{ kind: "take", ...lane, after: 0, through: 0 }]);
-    await new Promise<void>((resolve, reject) => {
-      const branches = [{ participant, work: () => work }];
-      const call = { caller, id: null, protocol: "", timeoutMs: REGISTER_MS, patienceMs: REGISTER_MS, branches };
-      this.options.coordinator.submits.submit(call, (answer) => {
-        // Another worker may have been faster.
-        const isDone = answer.outcome === "committed" || (answer.outcome === "aborted" && isOfOther(answer.reason));
-        if (isDone) resolve();
-        else reject(notRegistered(consumer, topic, answer));
-      });
-    });
+    const answer = await this.submit(caller, participant, [{ kind: "take", ...lane, after: 0, through: 0 }]);
+    if (!isDone(answer)) throw notRead(`The consumer ${consumer} of ${topic} could not be registered`, answer);
   }
+
+  /** Each message is retried at once, so that it comes as soon as the messages before it are handled or dropped. */
+  private async parkBehind(caller: string, request: MessagesRequest, positions: readonly number[]): Promise<void> {
+    const { participant, topic, consumer } = request;
+    const anyLane = { topic, consumer, lane: ALL_LANES, lanes: 1, after: 0 };
+    const operations = positions.flatMap((position): TableOperation[] => [
+      { kind: "fail", ...anyLane, position, reason: BEHIND_PARKED, attempts: 1 },
+      { kind: "parked", topic, consumer, position, state: "again", reason: "" },
+    ]);
+    const answer = await this.submit(caller, participant, operations, { answerWhen: "applied" });
+    if (!isDone(answer)) throw notRead(`Messages of ${topic} could not be parked for ${consumer}`, answer);
+  }
+
+  private submit(
+    caller: string,
+    participant: string,
+    operations: readonly TableOperation[],
+    more: Pick<SubmitCall, "answerWhen"> = {},
+  ): Promise<Answer> {
+    const work = packWork(operations);
+    const branches = [{ participant, work: () => work }];
+    const call = { caller, id: null, protocol: "", timeoutMs: SUBMIT_MS, patienceMs: SUBMIT_MS, branches, ...more };
+    return new Promise((resolve) => void this.options.coordinator.submits.submit(call, resolve));
+  }
+}
+
+/** Another worker may have been faster. */
+function isDone(answer: Answer): boolean {
+  return answer.outcome === "committed" || (answer.outcome === "aborted" && isOfOther(answer.reason));
 }
 
 function isOfOther(reason: string): boolean {
   return reason === "CURSOR_MOVED" || reason === "STATEMENT_REFUSED" || reason === "CONFLICT";
 }
 
-function notRegistered(consumer: string, topic: string, answer: Answer): NemconError {
+function notRead(what: string, answer: Answer): NemconError {
   const [abortReason, why] =
     answer.outcome === "aborted"
       ? [answer.reason, answer.detail]
       : ["TIMEOUT", "the participant did not answer in time"];
-  const message = `The consumer ${consumer} of ${topic} could not be registered, and nothing was read: ${why}`;
+  const message = `${what}, and nothing was read: ${why}`;
   const reason = reasonForAbort(abortReason, "INVALID_REQUEST");
   return new NemconError(reason, message, reasons[reason].retryable ? { retryAfterMs: 1_000 } : {});
 }

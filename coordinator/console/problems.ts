@@ -309,7 +309,7 @@ function ofConsumer(view: ConsumerView, asking: string): Told[] {
   const aside: Told = {
     kind: "parked",
     title: `${counted(parked, "message")} of ${topic} at ${participant} ${parked === 1 ? "is" : "are"} parked for ${consumer}`,
-    why: "The consumer has continued without these messages. Either it failed to handle them, or a restore has parked them since it may have handled them already.",
+    why: "Later messages of their keys wait behind them. Either it failed to handle them, or a restore has parked them since it may have handled them already.",
     count: parked,
     next: look(
       "Look at their reasons. Retry the messages that have had no effect yet, and drop the others.",

@@ -2,10 +2,12 @@
 
 import { ALL_LANES, type MessageBatch, type MessagesRequest, type StoredMessage } from "../../runtime/values/index.ts";
 import type { StoredTables, StoredTopics } from "../tables/index.ts";
+import { cutAtHeldKey } from "./behind-parked.ts";
 import { hasTaken, type ConsumerState } from "./consumer-state.ts";
+import { dueRetries } from "./retries.ts";
 
 interface Store {
-  readonly tables: Pick<StoredTables, "get" | "nextParked">;
+  readonly tables: Pick<StoredTables, "get" | "nextParked" | "parkedKeys">;
   readonly topics: StoredTopics;
 }
 
@@ -22,7 +24,9 @@ export function readAllLanes(store: Store, request: MessagesRequest, state: Cons
   const read = topics.read(whole, from, most);
   const mayBeParked = tables.nextParked(whole, from) !== null;
   const isParked = (position: number): boolean => tables.get("parked", { topic, consumer, position }) !== null;
-  const messages = read.messages.filter((each) => !hasTaken(state, each) && !(mayBeParked && isParked(each.position)));
+  const pending = read.messages.filter((each) => !hasTaken(state, each) && !(mayBeParked && isParked(each.position)));
+  const { messages, through, behindParked } = cutAtHeldKey(tables.parkedKeys(whole), { ...read, messages: pending });
+  const isHeldUp = behindParked.length > 0 && through === request.after;
   // A page and a retry may each fill an answer.
   const retries = read.messages.length === 0 && worker !== "" ? firstRetries(store, request, state) : [];
   const allLanes = {
@@ -31,28 +35,14 @@ export function readAllLanes(store: Store, request: MessagesRequest, state: Cons
     retries,
     repeatsThrough: state.repeatsThrough,
   };
-  const place = { topic, consumer, lane: ALL_LANES, lanes: state.lanes.length, after: taken, through: read.through };
-  return { ...place, messages, failures: 0, isParked: false, allLanes };
-}
-
-/** Parked messages that an operator has retried. One that was parked ahead waits until its lane's cursor has passed it. */
-export function* dueRetries(
-  { tables }: Store,
-  { topic, consumer }: Pick<MessagesRequest, "topic" | "consumer">,
-  state: ConsumerState,
-): Generator<StoredMessage> {
-  for (const position of state.parked.positions) {
-    const row = tables.get("parked", { topic, consumer, position });
-    if (row === null || !hasTaken(state, { key: row.key, position })) continue;
-    const { key, body, transaction, atMs } = row;
-    yield { position, key, body, transaction, atMs };
-  }
+  const place = { topic, consumer, lane: ALL_LANES, lanes: state.lanes.length, after: taken, through };
+  return { ...place, messages, failures: 0, isParked: false, allLanes, ...(isHeldUp && { behindParked }) };
 }
 
 function firstRetries(store: Store, request: MessagesRequest, state: ConsumerState): StoredMessage[] {
   const retries: StoredMessage[] = [];
   let characters = 0;
-  for (const message of dueRetries(store, request, state).take(MOST_RETRIES)) {
+  for (const message of dueRetries(store.tables, request, state).take(MOST_RETRIES)) {
     characters += message.body.length;
     if (retries.length > 0 && characters > MOST_RETRY_CHARACTERS) break;
     retries.push(message);

@@ -30,8 +30,8 @@ export interface Lane extends Held {
 
 export interface ConsumerState {
   readonly lanes: readonly Lane[];
-  /** Parked messages that are to be tried again, one at a time. */
-  readonly parked: Held & { readonly positions: Set<number> };
+  /** Parked messages that are to be tried again, one at a time: by position, the key of each. */
+  readonly parked: Held & { readonly again: Map<number, string> };
   /** A worker that reads all lanes excludes every other worker. */
   readonly allLanes: Held;
   /** The positions that were parked last, which that worker may still have in its memory. */

@@ -23,11 +23,13 @@ import {
   type TableChange,
   type ValuesOf,
 } from "../tables/index.ts";
-import { dueRetries, readAllLanes } from "./all-lanes.ts";
+import { readAllLanes } from "./all-lanes.ts";
+import { cutAtHeldKey } from "./behind-parked.ts";
 import { hasTaken, reservable, type ConsumerState, type Held, type Lane } from "./consumer-state.ts";
+import { dueRetries } from "./retries.ts";
 
 export interface DeliveriesOptions {
-  readonly tables: Pick<StoredTables, "get" | "message" | "nextInLane" | "nextParked"> & {
+  readonly tables: Pick<StoredTables, "get" | "message" | "nextInLane" | "nextParked" | "parkedKeys"> & {
     /** The consumers of a topic; of all topics without a name. */
     consumers(topic?: string): readonly KeyOf<"consumers">[];
     /** Positions of parked messages that are to be tried again. */
@@ -193,25 +195,20 @@ export class Deliveries {
       }
   }
 
-  /**
-   * By topic whose consumers have moved: the position up to which all of them have taken its messages. A topic is told once,
-   * and those that the caller does not come to are told at the next call.
-   */
-  *drainAdvancedTopics(): Generator<{ readonly topic: string; readonly through: number }> {
-    const { tables } = this.options;
-    this.advanced ??= new Set(tables.consumers().map(({ topic }) => topic));
-    for (const topic of this.advanced) {
-      this.advanced.delete(topic);
-      const through = tables.consumers(topic).map(({ consumer }) => this.takenBy(topic, consumer));
-      // A consumer that is newer than a restored backup has yet to get what the restore has parked for the others.
-      const restored = tables.firstRestored(topic) ?? Number.POSITIVE_INFINITY;
-      if (through.length > 0) yield { topic, through: Math.min(...through, restored - 1) };
-    }
+  /** The topics whose consumers have moved since the last call. */
+  drainAdvancedTopics(): ReadonlySet<string> {
+    const topics = this.advanced ?? new Set(this.options.tables.consumers().map(({ topic }) => topic));
+    this.advanced = new Set();
+    return topics;
   }
 
-  /** `drainAdvancedTopics` has to tell of this topic again. */
-  markTopicAdvanced(topic: string): void {
-    this.advanced?.add(topic);
+  /** The position up to which all consumers have taken a topic's messages; 0 if it has no consumer. */
+  takenByAll(topic: string): number {
+    const { tables } = this.options;
+    const through = tables.consumers(topic).map(({ consumer }) => this.takenBy(topic, consumer));
+    // A consumer that is newer than a restored backup has yet to get what the restore has parked for the others.
+    const restored = tables.firstRestored(topic) ?? Number.POSITIVE_INFINITY;
+    return through.length === 0 ? 0 : Math.min(...through, restored - 1);
   }
 
   /** The position up to which a consumer has taken all messages. */
@@ -289,8 +286,8 @@ export class Deliveries {
     if (values !== null && !lastParked.includes(position)) lastParked.push(position);
     if (lastParked.length > MOST_LAST_PARKED) lastParked.shift();
     if (parked.holder?.through === position) parked.holder = null;
-    if (values?.again === 1) parked.positions.add(position);
-    else parked.positions.delete(position);
+    if (values?.again === 1) parked.again.set(position, values.key);
+    else parked.again.delete(position);
     this.wake(topic);
   }
 
@@ -342,7 +339,9 @@ export class Deliveries {
       const { position, failures } = tables.get("cursors", { topic, consumer, lane }) ?? { position: 0, failures: 0 };
       return { position, seen: position, failures, holder: null };
     });
-    const parked = { positions: new Set(tables.toTryAgain(topic, consumer)), holder: null };
+    const keyAt = (position: number): string => tables.get("parked", { topic, consumer, position })?.key ?? "";
+    const again = new Map(tables.toTryAgain(topic, consumer).map((position) => [position, keyAt(position)]));
+    const parked = { again, holder: null };
     // Before a restart, workers may have got any message.
     const givenThrough = this.options.topics.last(topic);
     const state = {
@@ -412,8 +411,13 @@ export class Deliveries {
       const place = { topic, consumer: request.consumer, lane: number, lanes: lanes.length };
       const read = this.options.topics.read(place, lane.seen, most);
       const parked = parkedAhead(this.options.tables, place, lane.seen);
-      const through = parked === null ? read.through : Math.min(read.through, parked - 1);
-      const messages = read.messages.filter(({ position }) => position <= through);
+      const end = parked === null ? read.through : Math.min(read.through, parked - 1);
+      const page = { messages: read.messages.filter(({ position }) => position <= end), through: end };
+      const { messages, through, behindParked } = cutAtHeldKey(this.options.tables.parkedKeys(place), page);
+      if (messages.length === 0 && behindParked.length > 0) {
+        consumer.next = number + 1;
+        return { ...nothingFor(request, consumer), behindParked };
+      }
       if (messages.length === 0) {
         lane.seen = through;
         if (through < last) this.wake(topic);
@@ -441,7 +445,7 @@ export class Deliveries {
     if (isNewWorker) consumer.repeatsThrough = consumer.givenThrough;
     const batch = readAllLanes(this.options, request, consumer, mostFor(request));
     if (worker !== "") consumer.givenThrough = Math.max(consumer.givenThrough, batch.messages.at(-1)?.position ?? 0);
-    return mayWait && batch.through === after ? null : batch;
+    return mayWait && batch.through === after && batch.behindParked === undefined ? null : batch;
   }
 
   /** The answer to a request whose time is over. */
@@ -455,7 +459,7 @@ export class Deliveries {
 
   private findParked(request: RelayedRequest, known: Consumer): MessageBatch | null {
     const { parked, lanes } = known;
-    const [message] = this.isHeld(parked) ? [] : dueRetries(this.options, request, known);
+    const [message] = this.isHeld(parked) ? [] : dueRetries(this.options.tables, request, known);
     if (message === undefined) return null;
     const { topic, consumer } = request;
     const { position } = message;

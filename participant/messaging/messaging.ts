@@ -11,6 +11,7 @@ import {
   type TopicStatus,
 } from "../../runtime/values/index.ts";
 import { Deliveries } from "./deliveries.ts";
+import { HandledMessages, type HandledMessagesOptions } from "./handled-messages.ts";
 import { LeaseQueue } from "./lease-queue.ts";
 import type { SqliteResource } from "../resources/sqlite/index.ts";
 import type { SqliteResourceOptions } from "../resources/sqlite/options.ts";
@@ -18,7 +19,10 @@ import { StoreLimits, type StoreLimitsOptions } from "./store-limits.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
 export interface MessagingOptions
-  extends Pick<StoreLimitsOptions, "messageBytes" | "keyBytes" | "nameBytes">, Pick<UpkeepOptions, "keyKeepMs"> {
+  extends
+    Pick<StoreLimitsOptions, "messageBytes" | "keyBytes" | "nameBytes">,
+    Pick<UpkeepOptions, "keyKeepMs">,
+    Pick<HandledMessagesOptions, "messageKeepMs"> {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
 }
@@ -47,7 +51,11 @@ export class Messaging {
     this.options = options;
     this.hooks = {
       nowMs: () => options.clock.nowMs(),
-      fullStore: (work, undecided) => this.parts?.limits.refusal(work, undecided) ?? null,
+      fullStore: (work, undecided) => {
+        const why = this.parts?.limits.refusal(work, undecided) ?? null;
+        if (why !== null) this.parts?.upkeep.makeRoom();
+        return why;
+      },
       onTablesChanged: (changes) => {
         this.parts?.deliveries.committed(changes);
         this.parts?.limits.committed(changes);
@@ -62,7 +70,8 @@ export class Messaging {
     const deliveries = new Deliveries({ ...this.options, tables, topics: tables.topics });
     const storeLimits = new StoreLimits({ ...this.options, tables, deliveries });
     const leases = new LeaseQueue({ ...this.options, tables });
-    const upkeep = new Upkeep({ ...this.options, journal, tables, deliveries });
+    const handled = new HandledMessages({ ...this.options, tables, deliveries, limits: storeLimits });
+    const upkeep = new Upkeep({ ...this.options, journal, tables, deliveries, handled });
     this.parts = { tables, deliveries, leases, limits: storeLimits, upkeep };
   }
 

@@ -31,6 +31,7 @@ export class StoreLimits {
   private mostBytes = Number.POSITIVE_INFINITY;
   /** null: not counted since it has changed. */
   private parkedBytes: number | null = null;
+  private hasRefused = false;
 
   constructor(options: StoreLimitsOptions) {
     this.options = options;
@@ -40,6 +41,17 @@ export class StoreLimits {
   committed(changes: readonly TableChange[]): void {
     if (changes.some(({ table }) => table === "parked" || table === "consumers")) this.parkedBytes = null;
     if (changes.some(({ table }) => table === "consumers")) this.names.countAgain();
+  }
+
+  /** Whether handled messages have to go before their time. They leave half of the space to new messages, or all. */
+  get needsSpace(): boolean {
+    const { tables, messageBytes } = this.options;
+    this.parkedBytes ??= tables.parkedBytes();
+    return this.hasRefused || tables.topics.bytes + this.parkedBytes > messageBytes / 2;
+  }
+
+  noteNothingToDelete(): void {
+    this.hasRefused = false;
   }
 
   /** Why these operations are refused, for people; null: they are not. */
@@ -63,7 +75,8 @@ export class StoreLimits {
       if (before.some(({ table }) => table === "cursors")) most = messageBytes * FOR_CONSUMERS;
     }
     const isTooMuch = this.mostBytes + addedBytes > most;
-    if (!isTooMuch) this.mostBytes += addedBytes;
+    if (isTooMuch) this.hasRefused = true;
+    else this.mostBytes += addedBytes;
     return !isTooMuch
       ? null
       : `The messages take ${this.mostBytes} bytes, and messages.maxBytes allows ${messageBytes}. ${this.slowest()}`;

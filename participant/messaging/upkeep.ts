@@ -1,11 +1,12 @@
 /**
  * What a participant does with messages and keys by itself: messages with a delay get their positions when their time has
- * come, and held ones when the branch before them has aborted; messages that all consumers have taken are deleted, and so
- * are old keys. Each step is one short transaction of the journal, since votes and commits wait for it.
+ * come, and held ones when the branch before them has aborted; old messages that all consumers have taken are deleted,
+ * and so are old keys. Each step is one short transaction of the journal, since votes and commits wait for it.
  */
 
 import { CLOSING_WAIT_MS, type Clock, type Journal, type Scheduler } from "../../runtime/engine/index.ts";
 import type { Deliveries } from "./deliveries.ts";
+import type { HandledMessages } from "./handled-messages.ts";
 import type { SqliteResource } from "../resources/sqlite/index.ts";
 import type { TableChange } from "../tables/index.ts";
 
@@ -13,6 +14,7 @@ export interface UpkeepOptions {
   readonly journal: Pick<Journal, "transact" | "tryLock" | "shortage">;
   readonly tables: SqliteResource["tables"];
   readonly deliveries: Deliveries;
+  readonly handled: HandledMessages;
   readonly clock: Pick<Clock, "calendarMs">;
   readonly scheduler: Pick<Scheduler, "after">;
   /** How long a key is kept, in milliseconds in which the participant runs. Default: a day. */
@@ -50,9 +52,14 @@ export class Upkeep {
     if (order.hasDue && ageMs < this.dueMs) this.plan(0);
     for (const change of changes) {
       // The age is saved during a long delay, or a crash would begin that anew.
-      const delayMs = change.table === "messages" ? Math.min(change.message.delayMs, UNSAVED_MS) : PAUSE_MS;
-      if (delayMs > 0 && ageMs + delayMs < this.dueMs) this.plan(delayMs);
+      const delayMs = (change.table === "messages" && Math.min(change.message.delayMs, UNSAVED_MS)) || PAUSE_MS;
+      if (ageMs + delayMs < this.dueMs) this.plan(delayMs);
     }
+  }
+
+  /** Work was refused for lack of space. */
+  makeRoom(): void {
+    if (this.options.tables.ageMs + SHORT_PAUSE_MS < this.dueMs) this.plan(SHORT_PAUSE_MS);
   }
 
   /** Writes the participant's age, which counts from there after the next start. */
@@ -80,6 +87,7 @@ export class Upkeep {
     const times = [
       tables.order.hasDue ? ageMs : never(topics.nextDueMs),
       never(keys.oldestMs) + this.keyKeepMs,
+      ageMs + Math.max(PAUSE_MS, this.options.handled.dueInMs),
       ageMs + this.mostUnsavedMs - tables.unsavedAgeMs,
     ];
     this.plan(Math.max(journal.shortage === null ? 0 : PAUSE_MS, Math.min(...times) - ageMs));
@@ -94,26 +102,25 @@ export class Upkeep {
 
   /** @returns whether there may be more to do */
   private step(): boolean {
-    const { tables, deliveries, clock } = this.options;
+    const { tables, deliveries, handled, clock } = this.options;
     const { topics, keys, ageMs } = tables;
     const oldMs = Math.floor(ageMs - this.keyKeepMs);
-    const taken = deliveries.drainAdvancedTopics().find(({ topic, through }) => topics.has(topic, through));
+    const taken = handled.next();
     const isDue = never(topics.nextDueMs) <= ageMs;
     const hasOldKeys = never(keys.oldestMs) <= oldMs;
     const releases = tables.order.due();
-    if (taken === undefined && !isDue && !hasOldKeys && releases.length === 0) {
+    if (taken === null && !isDue && !hasOldKeys && releases.length === 0) {
       return tables.unsavedAgeMs >= this.mostUnsavedMs && !this.tryWrite(() => undefined);
     }
     let placed: readonly string[] = [];
     const isWritten = this.tryWrite(() => {
       if (isDue || releases.length > 0) placed = topics.placeDue(ageMs, releases);
       if (hasOldKeys) keys.deleteOld(oldMs, clock.calendarMs());
-      if (taken !== undefined) topics.deleteThrough(taken.topic, taken.through);
+      if (taken !== null) topics.deleteThrough(taken.topic, taken.through, taken.untilMs);
     });
     if (!isWritten) return true;
     tables.order.placedDue();
     for (const topic of new Set(placed)) deliveries.wake(topic);
-    if (taken !== undefined) deliveries.markTopicAdvanced(taken.topic);
     return true;
   }
 

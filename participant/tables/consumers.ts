@@ -3,6 +3,9 @@
  *
  * A message may be parked ahead of its lane's cursor. Three rules keep it from being handled as well: a cursor passes it as
  * soon as it is the lane's next message, no `take` of that lane reaches over it, and its row stays until it is passed.
+ *
+ * A parked message holds its key: no `take` of a lane reaches over a later message of that key. Such a message is parked
+ * too, when a worker's read meets it (coordinator/api/messages.ts).
  */
 
 import {
@@ -17,7 +20,7 @@ import {
   type TakeOperation,
 } from "../../runtime/values/index.ts";
 import { DONE, rowOf, type LockedRows, type RefusedOperation } from "./locked-rows.ts";
-import type { KeyOf, StoredTables, ValuesOf } from "./tables.ts";
+import type { KeyOf, ParkedKeys, StoredTables, ValuesOf } from "./tables.ts";
 import { laneOf } from "./topics.ts";
 
 type Result = OperationResult | RefusedOperation;
@@ -31,6 +34,11 @@ export function parkedAhead(
   const parked = tables.nextParked(lane, after);
   // An earlier release may have left the cursor right before a parked message, which is then delivered.
   return parked !== null && parked === tables.nextInLane(lane, after) ? tables.nextParked(lane, parked) : parked;
+}
+
+/** Whether an earlier message of its key is parked. */
+export function isBehindParked(keys: ParkedKeys, { key, position }: Pick<StoredMessage, "key" | "position">): boolean {
+  return (keys.get(key)?.[0] ?? position) < position;
 }
 
 export class ConsumerWork {
@@ -138,8 +146,21 @@ export class ConsumerWork {
     const { position } = this.lockCursor(operation);
     if (position !== after) return cursorMoved(operation, position, after);
     const parked = parkedAhead(this.rows.view, operation, after);
-    if (parked === null || parked > through) return null;
+    if (parked === null || parked > through) return this.refuseOvertaking(operation, through);
     return { reason: "CURSOR_MOVED", detail: `The message ${parked} of ${topic} has been parked for ${consumer}.` };
+  }
+
+  private refuseOvertaking(lane: ConsumerLane & { readonly after: number }, through: number): RefusedOperation | null {
+    const { view } = this.rows;
+    const keys = view.parkedKeys(lane);
+    if (keys.size === 0) return null;
+    for (let at = view.nextInLane(lane, lane.after); at !== null && at <= through; at = view.nextInLane(lane, at)) {
+      const message = view.message(lane.topic, at);
+      if (message === null || !isBehindParked(keys, message)) continue;
+      const detail = `The message ${at} of ${lane.topic} waits behind a message of its key that ${lane.consumer} has parked.`;
+      return { reason: "CURSOR_MOVED", detail };
+    }
+    return null;
   }
 
   private refuseRange({ topic, after, through }: TakeOperation): RefusedOperation | null {

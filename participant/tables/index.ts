@@ -16,18 +16,20 @@ export {
   type UndecidedChanges,
 } from "./branch.ts";
 export { MessageOrder, type OrderKey, type Release } from "./order.ts";
-export { parkedAhead } from "./consumers.ts";
+export { isBehindParked, parkedAhead } from "./consumers.ts";
 export type { RefusedOperation, RowLock } from "./locked-rows.ts";
 export { lockOfKey, refusedMessage, usedKey } from "./operations.ts";
 export {
   columnsOf,
   definitionsOf,
   keyIn,
+  keyText,
   ownTables,
   type Columns,
   type KeyOf,
   type NewMessage,
   type OwnTableName,
+  type ParkedKeys,
   type StoredTables,
   type TableChange,
   type ValuesOf,

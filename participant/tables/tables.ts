@@ -73,6 +73,9 @@ export type TableChange =
   /** A message gets its position when the change is applied, so that positions are in the order of the commits. */
   | { readonly table: "messages"; readonly message: NewMessage };
 
+/** By key: the positions of a consumer's parked messages, in rising order. Messages without a key hold none. */
+export type ParkedKeys = ReadonlyMap<string, readonly number[]>;
+
 /** What is committed in these tables. */
 export interface StoredTables {
   get<T extends OwnTableName>(table: T, key: KeyOf<T>): ValuesOf<T> | null;
@@ -84,6 +87,7 @@ export interface StoredTables {
   nextInLane(lane: ConsumerLane, after: number): number | null;
   /** The same among the messages that the consumer has parked. */
   nextParked(lane: ConsumerLane, after: number): number | null;
+  parkedKeys(consumer: KeyOf<"consumers">): ParkedKeys;
   /** How long this participant has run, in milliseconds, over all its starts. A crash may lose the last of it. */
   readonly ageMs: number;
   /** The name by which clients know this participant. */
@@ -151,6 +155,12 @@ export class BranchView implements StoredTables {
       }
     }
     return next;
+  }
+
+  /** Only committed messages hold their keys, since a worker parks in a transaction of its own. */
+  parkedKeys({ topic, consumer }: KeyOf<"consumers">): ParkedKeys {
+    const isNew = this.changes.some((each) => each.table === "consumers" && isSameKey(each.key, { topic, consumer }));
+    return isNew ? new Map() : this.stored.parkedKeys({ topic, consumer });
   }
 }
 

@@ -79,6 +79,21 @@ def test_a_failing_message_is_parked_and_the_others_have_one_effect(name: str, t
     assert (runs, topic.news(), sold()) == (["abcd", "a", "b", "b", "cd", "b"], ["a", "cd", "b"], [*"abcd"])
 
 
+def test_later_messages_of_a_key_wait_behind_its_parked_message(sync_api: Alchemy, topic: Topic) -> None:
+    topic.publish("a", "b", key="one")
+    topic.publish("c")
+
+    def check(messages: list[Message], _: object) -> None:
+        if messages[0].body == "a" and not messages[0].was_parked:
+            raise Regret
+
+    with selling(sync_api, topic, check, attempts=1) as next_batch:
+        assert next_batch() == ["c"]
+        again = {"parked": {"topic": topic.name, "consumer": "seller", "position": 1, "state": "again"}}
+        nemcon.transact(lambda tx: tx.on(topic.at)._run(again))
+        assert sorted([next_batch(), next_batch()]) == [["a"], ["b"]]
+
+
 def test_a_parked_message_that_fails_again_waits_for_the_next_retry(sync_api: Alchemy, topic: Topic) -> None:
     runs: list[str] = []
     has_retried = threading.Event()

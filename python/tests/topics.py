@@ -19,10 +19,10 @@ class Topic:
     def send(self, body: object) -> None:
         nemcon.send(self.name, body)
 
-    def publish(self, *bodies: object) -> None:
+    def publish(self, *bodies: object, key: str = "") -> None:
         def work(tx: nemcon.Transaction) -> None:
             for body in bodies:
-                tx.on(self.at).send(self.name, body, key=str(body))
+                tx.on(self.at).send(self.name, body, key=key or str(body))
 
         nemcon.transact(work)
 

@@ -70,10 +70,15 @@ const GiB = 1024 ** 3;
 
 const messages = z
   .strictObject({
+    keepMs: retentionMilliseconds()
+      .default(86_400_000)
+      .describe(
+        "How long after its commit a message is kept for consumers that start later, once all known consumers have handled it. Such messages go earlier while all messages take more than half of maxBytes.",
+      ),
     maxBytes: bytes(0, 1024 * GiB)
       .default(GiB)
       .describe(
-        "Space for messages, which are kept until all consumers have handled them. When the space is full, transactions that send a message abort with STORE_FULL.",
+        "Space for messages, which are kept at least until all consumers have handled them. When the space is full, transactions that send a message abort with STORE_FULL.",
       ),
   })
   .prefault({})

@@ -54,6 +54,11 @@ export interface MessageBatch extends ConsumerLane {
    * is one past the others.
    */
   readonly isParked: boolean;
+  /**
+   * Only from a participant to its coordinator, in a batch without messages: the positions of the next messages, which
+   * follow a parked message of their key. The coordinator parks them, and reads again.
+   */
+  readonly behindParked?: readonly number[];
   /** Only for a request with `allLanes`. `after` is then the consumer's lowest cursor. */
   readonly allLanes?: {
     /** false: the worker does not have the consumer, or has lost it. */

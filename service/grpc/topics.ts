@@ -10,10 +10,11 @@ export function batchToProto({
   messages,
   failures,
   isParked: parked,
+  behindParked = [],
   allLanes,
   ...from
 }: MessageBatch): proto.ReadMessagesResponse {
-  const batch = { from, after, through, messages: [...messages], failures, parked };
+  const batch = { from, after, through, messages: [...messages], failures, parked, behindParked: [...behindParked] };
   if (allLanes === undefined) return batch;
   const { isReserved: reserved, retries, repeatsThrough } = allLanes;
   return { ...batch, allLanes: { reserved, parked: [...allLanes.parked], retries: [...retries], repeatsThrough } };
@@ -21,7 +22,7 @@ export function batchToProto({
 
 /** @throws NemconError INVALID_REQUEST */
 export function batchFromProto(answer: proto.ReadMessagesResponse__Output): MessageBatch {
-  const { from, after, through, messages, failures, parked: isParked, allLanes } = answer;
+  const { from, after, through, messages, failures, parked: isParked, behindParked, allLanes } = answer;
   return {
     ...laneFrom(from),
     after: Number(after),
@@ -29,6 +30,7 @@ export function batchFromProto(answer: proto.ReadMessagesResponse__Output): Mess
     messages: messages.map(messageFrom),
     failures,
     isParked,
+    ...(behindParked.length > 0 && { behindParked: behindParked.map(Number) }),
     ...(allLanes !== null && {
       allLanes: {
         isReserved: allLanes.reserved,

@@ -8,7 +8,7 @@ const TURNS = byTier({ quick: 20, ci: 20, soak: 400 });
 const TOGETHER = 250;
 const HOUR_MS = 3_600_000;
 
-const shop = new Shop();
+const shop = new Shop({}, Date.now);
 afterAll(() => shop.close());
 
 test(`${TURNS * TOGETHER} keys and messages`, async () => {
@@ -37,7 +37,7 @@ test(`${TURNS * TOGETHER} keys and messages`, async () => {
   const taken = { topic: "orders", consumer: "shipping", lane: 0, lanes: 1, after: 0 };
   shop.run([{ kind: "take", ...taken, through: TURNS * TOGETHER }]);
   await shop.pass(HOUR_MS);
-  expect(kept()).toEqual([TURNS * TOGETHER, 0]);
+  expect(kept()).toEqual([TURNS * TOGETHER, TURNS * TOGETHER]);
   await shop.pass(24 * HOUR_MS);
   expect(kept()).toEqual([0, 0]);
   // Nearly all of the file can be used again.

@@ -28,11 +28,12 @@ export class Shop {
   private opened: ReturnType<SqliteStore["open"]>;
   private transactions = 0;
 
-  constructor(options: Partial<MessagingOptions> = {}) {
+  /** @param startMs the calendar when virtual time begins. Messages have the real time of their commits */
+  constructor(options: Partial<MessagingOptions> = {}, startMs = () => 0) {
     const { timeline } = this;
     const after = (delayMs: number, run: () => void) => timeline.after(delayMs, run);
     this.store = new SqliteStore(this.file, "shop", "CREATE TABLE stock(item TEXT PRIMARY KEY, count INTEGER)", {
-      clock: { nowMs: () => timeline.nowMs, calendarMs: () => timeline.nowMs },
+      clock: { nowMs: () => timeline.nowMs, calendarMs: () => startMs() + timeline.nowMs },
       scheduler: { after, soon: (run) => void after(0, run) },
       messageBytes: Number.POSITIVE_INFINITY,
       keyBytes: Number.POSITIVE_INFINITY,

@@ -145,7 +145,7 @@ test("a message that an operator parks while it is under way is not sent again, 
   await topic.cluster.run(4_000);
   topic.wire.answerDelayMs = 20_000;
   await topic.cluster.run(4_000);
-  expect(topic.receiver.requests).toEqual([1, 2]);
+  expect(topic.receiver.requests).toEqual([1]);
 });
 
 test("a retry is found while new messages keep arriving, and is not called parked once it is accepted", async () => {

@@ -40,7 +40,7 @@ test("a failing message holds up only its key, is named, and is parked while oth
   expect(await topic.status()).toMatchObject({ nextPosition: 2, failures: expect.toSatisfy((count) => count > 10) });
   expect(notes.slice(1)).toEqual([expect.stringContaining("nemcon messages orders --at shop --as relay --park 2")]);
   await trickle(topic, 5);
-  expect([topic.effects().includes(3), await topic.parked()]).toEqual([true, [2]]);
+  expect([topic.effects().includes(3), await topic.parked()]).toEqual([false, [2, 3]]);
   expect(await topic.status()).toMatchObject({ behind: 0, failures: 0 });
   expect(notes.slice(2)).toEqual([expect.stringContaining("parked message 2"), expect.stringContaining("any more")]);
 });
@@ -69,7 +69,7 @@ test("a message is parked behind one that waits for ever, and no later relay del
   await topic.send(["a", "b", "b"]);
   const first = topic.start();
   await trickle(topic, 8);
-  expect([topic.effects().includes(3), await topic.parked()]).toEqual([true, [2]]);
+  expect([topic.effects().includes(3), await topic.parked()]).toEqual([false, [2, 3]]);
   await first.stop();
   topic.receiver.answer = ({ position }) => (position === 1 ? threw : accepted);
   const second = topic.start({ attempts: 100 });
@@ -78,7 +78,7 @@ test("a message is parked behind one that waits for ever, and no later relay del
   topic.receiver.answer = () => accepted;
   topic.start({ atOnce: undefined });
   await topic.cluster.run(3_000);
-  expect(sorted(topic.effects())).toEqual(upTo(11).filter((position) => position !== 2));
+  expect(sorted(topic.effects())).toEqual(upTo(11).filter((position) => position !== 2 && position !== 3));
 });
 
 test("other keys go on behind more messages of a failing key than the window holds", async () => {
@@ -119,17 +119,58 @@ describe.each([8, undefined])("with atOnce %s", (atOnce) => {
     expect(notes.join()).toContain("--park 2");
     await topic.park(2);
     await topic.cluster.run(5_000);
-    expect([topic.effects(), await topic.status()]).toMatchObject([[1, 3], { failures: 0, parked: 1 }]);
+    expect([topic.effects(), await topic.status()]).toMatchObject([[1], { failures: 0, parked: 2 }]);
 
     topic.receiver.answer = () => ({ kind: "refused", why: "422" });
     topic.receiver.requests.length = 0;
     await topic.retry(2);
     await topic.cluster.run(10_000);
-    expect([topic.receiver.requests, await topic.parked()]).toEqual([[2], [2]]);
+    expect([topic.receiver.requests, await topic.parked()]).toEqual([[2], [2, 3]]);
     topic.receiver.answer = () => accepted;
     await topic.retry(2);
     await topic.cluster.run(5_000);
-    expect([topic.receiver.requests, await topic.parked()]).toEqual([[2, 2], []]);
+    expect([topic.receiver.requests, await topic.parked()]).toEqual([[2, 2, 3], []]);
+  });
+
+  test("a key with a long backlog and new traffic waits behind its parked message, and catches up in order", async () => {
+    const topic = await openTopic(3);
+    topic.receiver.takesMs = () => 1;
+    await topic.send(upTo(600).map((position) => (position % 3 === 0 ? "healthy" : "held")));
+    await topic.park(1);
+    topic.start({ atOnce });
+    await topic.cluster.run(MINUTE_MS);
+    await topic.send(["held", "healthy"]);
+    await topic.cluster.run(5_000);
+    expect([new Set(topic.receiver.effects.values()), await topic.status()]).toMatchObject([
+      new Set(["healthy"]),
+      { behind: 0, parked: 401 },
+    ]);
+    await topic.retry(1);
+    for (const _ of upTo(100)) {
+      await topic.send(["held", "held"]);
+      await topic.cluster.run(200);
+    }
+    await topic.cluster.run(1_000);
+    expect([sorted(topic.effects()), await topic.parked()]).toEqual([upTo(802), []]);
+    topic.expectKeyOrder();
+  });
+
+  test("a message behind a parked one passes only when that is dropped, and holds up the rest if it fails", async () => {
+    const topic = await openTopic();
+    topic.receiver.answer = ({ position }) => (position === 3 ? { kind: "refused", why: "422" } : accepted);
+    await topic.send(["a", "a", "a", "a"]);
+    await topic.park(1);
+    topic.start({ atOnce });
+    await topic.cluster.run(5_000);
+    await topic.retry(4);
+    await topic.cluster.run(5_000);
+    expect(topic.receiver.requests).toEqual([]);
+    await topic.drop(1);
+    await topic.cluster.run(10_000);
+    expect([topic.receiver.requests, await topic.parked()]).toEqual([
+      [2, 3],
+      [3, 4],
+    ]);
   });
 
   test("another relay gets nothing until the one with all lanes has stopped", async () => {
@@ -183,7 +224,7 @@ test("a message that is parked while its handler hangs is not sent again", async
   await topic.cluster.run(1_000);
   await topic.park(1);
   await topic.cluster.run(31_000);
-  expect(topic.receiver.requests).toEqual([1, 2]);
+  expect([topic.receiver.requests, await topic.parked()]).toEqual([[1], [1, 2]]);
   topic.expectKeyOrder();
 });
 
@@ -229,10 +270,13 @@ test("a key waits until the parking of its message is stored, and that message i
   await topic.cluster.run(3_000);
   expect([topic.effects(), topic.receiver.requests]).toEqual([[3, 4], lastRequests]);
   await topic.cluster.run(30_000);
-  expect([topic.effects(), await topic.parked()]).toEqual([[3, 4, 2], [1]]);
+  expect([topic.effects(), await topic.parked()]).toEqual([
+    [3, 4],
+    [1, 2],
+  ]);
 });
 
-test("a parking whose outcome is unknown is repeated before its key goes on", async () => {
+test("a parking whose outcome is unknown is repeated before the rest of its key is parked", async () => {
   const topic = await openTopic();
   topic.receiver.answer = ({ position }) => (position === 1 ? threw : accepted);
   await topic.send(["a", "a", "b"]);
@@ -249,7 +293,7 @@ test("a parking whose outcome is unknown is repeated before its key goes on", as
   expect([topic.effects().includes(2), await topic.parked()]).toEqual([false, []]);
   isLost = false;
   await topic.cluster.run(30_000);
-  expect([topic.effects().includes(2), await topic.parked()]).toEqual([true, [1]]);
+  expect([topic.effects().includes(2), await topic.parked()]).toEqual([false, [1, 2]]);
 });
 
 test("a final answer ends the relay, which keeps that message", async () => {
@@ -299,7 +343,7 @@ test("a relay that has never reached its topic gives up", async () => {
 });
 
 test.each(upTo(byTier({ quick: 2, ci: 8, soak: 150 })).map((n) => firstSeed + n))(
-  "seed %i: under outages, crashes and restarts the good messages take effect in order, and the others are parked",
+  "seed %i: under outages, crashes and restarts no message overtakes another of its key, parked or not",
   async (seed) => {
     const random = randomFor(seed);
     const topic = await openTopic(random.pick([1, 1, 3]));
@@ -310,8 +354,9 @@ test.each(upTo(byTier({ quick: 2, ci: 8, soak: 150 })).map((n) => firstSeed + n)
     receiver.takesMs = () => random.pick([1, 20, 20, 300]);
     const start = () => topic.start({ atOnce: random.pick([1, 4, 32]), attempts: 4 });
     const relays = [start(), start()];
-    for (const _ of upTo(15)) {
-      await topic.send(upTo(20).map(() => random.pick(["", "hot", "hot", `k${random.between(1, 20)}`])));
+    const sentKeys = upTo(300).map(() => random.pick(["", "hot", "hot", `k${random.between(1, 20)}`]));
+    for (const round of upTo(15)) {
+      await topic.send(sentKeys.slice(20 * (round - 1), 20 * round));
       isDown = random.chance(0.25);
       if (random.chance(0.2)) cluster.kill("shop", "now", { downMs: random.pick([50, 3_000]) });
       if (random.chance(0.3)) {
@@ -327,9 +372,18 @@ test.each(upTo(byTier({ quick: 2, ci: 8, soak: 150 })).map((n) => firstSeed + n)
     // A participant that restarts has forgotten the reservation, so two relays may have overlapped for a moment.
     receiver.overlaps = 0;
     for (let left = 60; left > 0 && (await topic.status()).behind > 0; left -= 1) await trickle(topic, 5);
-    expect(await topic.parked()).toEqual([...poison]);
-    const effects = sorted(topic.effects()).filter((position) => position <= 300);
-    expect(effects).toEqual(upTo(300).filter((position) => !poison.has(position)));
+    const sharesKey = (one: number, other: number) =>
+      sentKeys[one - 1] !== "" && sentKeys[one - 1] === sentKeys[other - 1];
+    const isHeld = (position: number) =>
+      poison.has(position) || poison.values().some((bad) => bad < position && sharesKey(bad, position));
+    const effects = () => sorted(topic.effects()).filter((position) => position <= 300);
+    expect(await topic.parked()).toEqual(upTo(300).filter(isHeld));
+    expect(effects()).toEqual(upTo(300).filter((position) => !isHeld(position)));
+    const mended = [...poison];
+    poison.clear();
+    for (const position of mended.toReversed()) await topic.retry(position);
+    for (let left = 100; left > 0 && (await topic.parked()).length > 0; left -= 1) await cluster.run(1_000);
+    expect(effects()).toEqual(upTo(300));
     topic.expectKeyOrder();
   },
 );

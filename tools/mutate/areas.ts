@@ -307,7 +307,7 @@ export const areas: Readonly<Record<string, Area>> = {
     tests: ["test/participant/outbox"],
   },
   consumers: {
-    sources: ["participant/tables/consumers.ts", "participant/messaging/all-lanes.ts"],
+    sources: ["participant/tables/consumers.ts", "participant/messaging/{all-lanes,behind-parked,retries}.ts"],
     tests: ["test/participant/messaging"],
   },
   "at-once": {

@@ -74,7 +74,9 @@ export function storedTables(tables: SimulatedTables, ageMs: number, service: st
   };
 }
 
-function messagesIn(tables: () => SimulatedTables): Pick<StoredTables, "message" | "nextInLane" | "nextParked"> {
+function messagesIn(
+  tables: () => SimulatedTables,
+): Pick<StoredTables, "message" | "nextInLane" | "nextParked" | "parkedKeys"> {
   const later = (lane: ConsumerLane, after: number): number[] =>
     storedTopics(tables)
       .read(lane, after, Number.POSITIVE_INFINITY)
@@ -85,6 +87,8 @@ function messagesIn(tables: () => SimulatedTables): Pick<StoredTables, "message"
     message: (topic, position) => tables().topics.get(topic)?.messages.get(position) ?? null,
     nextInLane: (lane, after) => later(lane, after)[0] ?? null,
     nextParked: (lane, after) => later(lane, after).find((position) => isParked(lane, position)) ?? null,
+    // The simulator's workers park nothing.
+    parkedKeys: () => new Map(),
   };
 }
 

@@ -20,11 +20,13 @@ import {
   type Columns,
   type KeyOf,
   type OwnTableName,
+  type ParkedKeys,
   type StoredTables,
   type TableChange,
   type ValuesOf,
 } from "../index.ts";
 import { type KeyRow, SqliteKeys } from "./keys.ts";
+import { SqliteParkedKeys } from "./parked-keys.ts";
 import { quoteName } from "../../sql/tokens.ts";
 import { SqliteTopics, TOPIC_TABLES } from "./topics.ts";
 import { RESTORED_REASON } from "./waiting.ts";
@@ -68,6 +70,7 @@ export class SqliteTables implements StoredTables {
   private readonly database: Database.Database;
   readonly topics: SqliteTopics;
   readonly keys: SqliteKeys;
+  private readonly keysOfParked: SqliteParkedKeys;
   readonly order = new MessageOrder();
   private readonly statements = new Map<OwnTableName, Statements>();
   private readonly nowMs: () => number;
@@ -87,6 +90,7 @@ export class SqliteTables implements StoredTables {
     this.startedMs = nowMs();
     this.topics = new SqliteTopics(database);
     this.keys = new SqliteKeys(database);
+    this.keysOfParked = new SqliteParkedKeys(database);
     this.load();
   }
 
@@ -246,6 +250,10 @@ export class SqliteTables implements StoredTables {
     return this.firstParked.get(topic, consumer, after, lanes, lane) ?? null;
   }
 
+  parkedKeys(consumer: KeyOf<"consumers">): ParkedKeys {
+    return this.keysOfParked.of(consumer);
+  }
+
   /**
    * Inside the journal's transaction. `order.committed` or `rolledBack` must follow it.
    *
@@ -280,12 +288,14 @@ export class SqliteTables implements StoredTables {
   /** The journal's transaction has not committed, and may be repeated. */
   rolledBack(): void {
     this.keys.rolledBack();
+    this.keysOfParked.clear();
     this.order.rolledBack();
   }
 
   private write(change: Exclude<TableChange, { readonly table: "messages" }>): void {
     const { put, remove } = this.of(change.table);
     const key = Object.values(change.key);
+    if (change.table === "parked") this.keysOfParked.noteChange(change.key, change.values);
     if (change.values === null) remove.run(...key);
     else put.run(...key, ...this.valuesAtCommit(change.table, change.values));
     if (change.table === "consumers" && change.values === null) this.removeParked(change.key);
@@ -300,6 +310,7 @@ export class SqliteTables implements StoredTables {
 
   private removeParked({ topic, consumer }: KeyOf<"consumers">): void {
     this.database.prepare("DELETE FROM main.nemcon_parked WHERE topic = ? AND consumer = ?").run(topic, consumer);
+    this.keysOfParked.clear();
   }
 
   private of(table: OwnTableName): Statements {

@@ -48,7 +48,7 @@ interface Growth {
   bytes: number;
 }
 
-type Size = readonly [position: number, bytes: number];
+type Size = readonly [position: number, bytes: number, atMs: number];
 type Delayed = Omit<NewMessage, "delayMs"> & {
   readonly id: number;
   readonly transaction: TransactionId;
@@ -191,17 +191,22 @@ export class SqliteTopics implements StoredTopics {
     return this.database.prepare<[string, number], TopicRow>(sql).all(name, most);
   }
 
-  /** Whether the topic has messages up to this position. */
-  has(topic: string, through: number): boolean {
-    return this.statements.has.get(topic, through) !== undefined;
+  /** When the topic's first message was committed; null: it has none up to this position. */
+  firstCommitMs(topic: string, through: number): number | null {
+    return this.statements.firstAt.get(topic, through) ?? null;
   }
 
-  /** Deletes the topic's first messages up to this position: a limited number, and not many bytes, at a time. */
-  deleteThrough(topic: string, through: number): void {
+  /**
+   * Deletes the topic's first messages up to this position: a limited number, and not many bytes, at a time.
+   *
+   * @param untilMs the first message that was committed later stays, with all after it
+   */
+  deleteThrough(topic: string, through: number, untilMs: number): void {
     assert(through <= this.last(topic), "no consumer has taken more messages than there are");
     const { sizes, deleteThrough, forget } = this.statements;
     let [count, bytes, last] = [0, 0, 0];
-    for (const [position, size] of sizes.iterate(topic, through)) {
+    for (const [position, size, atMs] of sizes.iterate(topic, through)) {
+      if (atMs > untilMs) break;
       [count, bytes, last] = [count + 1, bytes + size, position];
       if (bytes > MOST_DELETED_BYTES) break;
     }
@@ -260,10 +265,12 @@ function prepareAll(database: Database.Database) {
     // null: there are fewer.
     lastScanned: one<number | null>(`SELECT iif(count(*) = ${MOST_SCANNED}, max(position), NULL) FROM (${scanned})`),
     bytes: one<number | null>("SELECT sum(bytes) FROM main.nemcon_topics"),
-    has: one<number>("SELECT 1 FROM main.nemcon_messages WHERE topic = ? AND position <= ? LIMIT 1"),
+    firstAt: one<number>(
+      "SELECT at FROM main.nemcon_messages WHERE topic = ? AND position <= ? ORDER BY position LIMIT 1",
+    ),
     sizes: database
       .prepare<unknown[], Size>(
-        `SELECT position, ${SIZE} FROM main.nemcon_messages WHERE topic = ? AND position <= ? ORDER BY position LIMIT ${MOST_AT_ONCE}`,
+        `SELECT position, ${SIZE}, at FROM main.nemcon_messages WHERE topic = ? AND position <= ? ORDER BY position LIMIT ${MOST_AT_ONCE}`,
       )
       .raw(),
     deleteThrough: database.prepare("DELETE FROM main.nemcon_messages WHERE topic = ? AND position <= ?"),

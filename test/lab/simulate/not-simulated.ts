@@ -243,6 +243,8 @@ export const notSimulated = [
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
     files: [
+      "participant/messaging/all-lanes.ts",
+      "participant/messaging/handled-messages.ts",
       "participant/messaging/lease-queue.ts",
       "participant/messaging/messaging.ts",
       "participant/messaging/name-limit.ts",

@@ -5,6 +5,7 @@ import {
   NemconError,
   type ConsumerNotice,
   type HandlingFailure,
+  type Operation,
   type ReceivedMessage,
   type Transaction,
 } from "../../../client/index.ts";
@@ -81,6 +82,29 @@ test("each message has its effect once, with several workers that share the lane
   for (let times = 0; times < 10; times += 1) await send(numbers(10));
   await finish(100, workers);
   expect(calls.size).toBeGreaterThan(1);
+});
+
+test("a cancellation waits behind its parked order, which a retry delivers first, and other orders go on", async () => {
+  const handled: string[] = [];
+  let isDown = true;
+  const submit = (...operations: Operation[]) =>
+    cluster.until(cluster.client.submit({ branches: [{ participant: "shop", operations }] }));
+  const events = ["1 placed", "2 placed", "1 cancelled", "2 cancelled"];
+  await submit(...events.map((body) => ({ message: { topic: "orders", key: body.slice(0, 1), body } })));
+  const options = { at: "shop", as: "stock", attempts: 2, signal: stop.signal, onFailure: String, onNotice: String };
+  const working = cluster.client.consume<string>("orders", options, async (messages) => {
+    const bodies = messages.map(({ body }) => body);
+    if (isDown && bodies.includes("1 placed")) throw new Error("The tax service is down.");
+    handled.push(...bodies);
+  });
+  await cluster.run(10_000);
+  expect(handled.splice(0)).toEqual(["2 placed", "2 cancelled"]);
+  isDown = false;
+  await submit({ parked: { topic: "orders", consumer: "stock", position: 1, state: "again" } });
+  await cluster.run(10_000);
+  expect(handled).toEqual(["1 placed", "1 cancelled"]);
+  stop.abort();
+  await cluster.until(working);
 });
 
 test("a message that always fails is parked, and the others of its batch have their effect", async () => {

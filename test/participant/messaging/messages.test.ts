@@ -7,7 +7,7 @@ import { Shop } from "../shop.ts";
 
 let shop: Shop;
 beforeEach(() => {
-  shop = new Shop();
+  shop = new Shop({ messageKeepMs: 1 }, Date.now);
 });
 afterEach(() => shop.close());
 
@@ -278,6 +278,36 @@ describe("deletion", () => {
     await shop.pass(5_000);
     expect(shop.rows("SELECT min(position), count(*) FROM nemcon_messages")).toEqual([[2_991, 10]]);
     expect(shop.rows("SELECT messages, bytes, last FROM nemcon_topics")).toEqual([[10, 650, 3_000]]);
+  });
+
+  test("comes a day after the commit, so a consumer that starts after the first has finished misses nothing", async () => {
+    shop.close();
+    shop = new Shop({}, Date.now);
+    shop.run([message("1"), message("2")]);
+    shop.run([take(0, 2)]);
+    await shop.pass(20 * 3_600_000);
+    shop.crash();
+    await shop.pass(3_600_000);
+    shop.run([take(0, 0, { ...lane, consumer: "billing" })]);
+    expect(bodies(await shop.read("orders", { consumer: "billing" }))).toEqual(["1", "2"]);
+    shop.run([take(0, 1, { ...lane, consumer: "billing" })]);
+    await shop.pass(4 * 3_600_000);
+    expect(shop.rows("SELECT position FROM nemcon_messages")).toEqual([[2]]);
+  });
+
+  test("comes earlier if the space is needed, and never for what a consumer has not taken", async () => {
+    shop.close();
+    shop = new Shop({ messageBytes: 1_000 }, Date.now);
+    const sized = (bytes: number) => message(`"${"x".repeat(bytes)}"`);
+    const kept = async () => (await shop.pass(5_000), shop.rows("SELECT position FROM nemcon_messages").flat());
+    shop.run([sized(200)]);
+    shop.run([take(0, 1)]);
+    expect(await kept()).toEqual([1]);
+    shop.run([sized(300)]);
+    expect(await kept()).toEqual([2]);
+    shop.run([take(1, 2)]);
+    expect([await kept(), shop.run([sized(800)]), await kept()]).toEqual([[2], "STORE_FULL", []]);
+    expect([shop.run([sized(800)]), await kept()]).toEqual([[expect.anything()], [3]]);
   });
 
   test("spares what one lane has not taken, although the next message of the other lane comes much later", async () => {

@@ -29,6 +29,17 @@ function open(lanes = 1) {
   return { shop, taking, run, read, pending, cursors };
 }
 
+test("no take reaches over a message behind a parked one of its key, also after a crash, until that is gone", async () => {
+  const { shop, taking, run, read } = open();
+  for (const key of ["a", "b", "a", "b"]) shop.send("t", "1", { key });
+  expect([run(taking(0, 8)), run(parking(9))]).toEqual(["ok", "ok"]);
+  expect(run(taking(9, 11))).toBe("CURSOR_MOVED");
+  shop.crash();
+  expect([run(taking(9, 11)), await read()]).toMatchObject(["CURSOR_MOVED", { through: 10 }]);
+  expect([run(taking(9, 10)), await read()]).toMatchObject(["ok", { messages: [], behindParked: [11] }]);
+  expect([run(settling(9, "done")), run(taking(10, 12))]).toEqual(["ok", "ok"]);
+});
+
 test("a batch that has a message which is parked meanwhile can't commit, and later batches leave it out", async () => {
   const { shop, taking, run, pending, cursors } = open();
   expect([run(parking(4)), run(parking(5)), run(parking(4)), run(parking(8))]).toEqual(["ok", "ok", "ok", "ok"]);

@@ -126,14 +126,11 @@ describe.skipIf(serverKinds.some(isMissing))("released data", () => {
           client.submit({ branches: [{ participant: at, operations: [operation as never] }] });
         await send({ parked: { topic: "events", consumer: "reader", position: 1, state: "again" } });
         await client.consume("events", { at, as: "reader", signal: stop.signal }, (messages) => {
-          got.push(...messages.map(({ body, wasParked }) => (wasParked ? `again: ${String(body)}` : body)));
+          got.push(...messages.map(({ body }) => body));
           return Promise.resolve(got.length >= sent.length + 2 ? stop.abort() : null);
         });
-        expect(
-          got.filter((body) => body !== "again: parked"),
-          at,
-        ).toEqual(["unread", ...sent]);
-        expect(got, at).toContain("again: parked");
+        // All have one key, so the parked message comes first.
+        expect(got, at).toEqual(["parked", "unread", ...sent]);
         await expect(client.lock("held", { at, timeoutMs: 0 }, () => Promise.resolve())).rejects.toMatchObject({
           reason: "LOCK_HELD",
         });

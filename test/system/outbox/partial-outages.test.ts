@@ -18,15 +18,15 @@ import { openSession, SENT, write } from "./writers.ts";
 const KEYS = Array.from({ length: 24 }, (_, at) => `w${String(at).padStart(2, "0")}`);
 /** This shard has more keys than the subscription has requests under way. */
 const SHARD = KEYS.slice(12);
-/** How often each key of that shard fails after the last kill. Without the recommended flag, eleven failures park it. */
+/** How often each key of that shard fails after the last kill. Eleven failures park it. */
 const FAILURES = byTier({ quick: 1, ci: 2, soak: 13 });
-const RECOMMENDED = ["--subscribe-at-once", "8", "--subscribe-parking", "manual"];
+const AT_ONCE = ["--subscribe-at-once", "8"];
 const env = { ...process.env, NEMCON_SUBSCRIPTION_TOKEN: "a-token-of-this-test" };
 
 /** The sidecar outlives its application, as in a pod. */
 function replicaOf(inbox: string, coordinator: string, port: number) {
   const flags = ["--node", "shop", "--coordinators", coordinator, "--subscribe", `shop/t=http://127.0.0.1:${port}/`];
-  const startSidecar = () => launch(["sidecar", ...flags, ...RECOMMENDED, "--local", "127.0.0.1:0"], { env });
+  const startSidecar = () => launch(["sidecar", ...flags, ...AT_ONCE, "--local", "127.0.0.1:0"], { env });
   const startApplication = () => {
     const child = spawn(process.execPath, [consumer, inbox, String(port)], { env, stdio: "inherit" });
     return { child, finished: once(child, "close") };
@@ -87,25 +87,19 @@ test("healthy keys go on while a replica or a shard is down, and no key changes 
   }
   database.exec("UPDATE down SET requests = 0");
   const fewestFailures = database.prepare("SELECT min(requests) FROM down").pluck();
+  const about = ["messages", "t", "--at", "shop", "--as", "shop", "--coordinator", node.address];
+  const parked = async () => (await nemcon([...about, "--parked"])).stdout;
+  const isAllParked = (listed: string): boolean => SHARD.every((key) => listed.includes(key));
   do await keepUp("the other shard goes on", healthy);
-  while (Number(fewestFailures.get()) < FAILURES);
+  while (Number(fewestFailures.get()) < FAILURES && !isAllParked(await parked()));
   database.exec("DELETE FROM down");
+  await keepUp("the other shard goes on", healthy);
+  await nemcon([...about, "--retry", "1", "--through", "1000000"]);
 
   stop.abort();
   await Promise.all(writers);
   const all = await sent();
   await group.until("all messages arrive", () => effectsOf("shop").length >= all.length);
   expect(byKey(effectsOf("shop")), `seed ${firstSeed}`).toEqual(all);
-  const parked = await nemcon([
-    "messages",
-    "t",
-    "--at",
-    "shop",
-    "--as",
-    "shop",
-    "--parked",
-    "--coordinator",
-    node.address,
-  ]);
-  expect(parked).toMatchObject({ code: 0, stdout: expect.not.stringMatching(/w\d\d/) });
+  await expect.poll(parked).not.toMatch(/w\d\d/);
 }, 600_000);

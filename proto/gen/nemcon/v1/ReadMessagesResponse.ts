@@ -14,6 +14,7 @@ export interface ReadMessagesResponse {
   'failures'?: (number);
   'parked'?: (boolean);
   'allLanes'?: (_nemcon_v1_AllLanes | null);
+  'behindParked'?: (number | string | Long)[];
 }
 
 export interface ReadMessagesResponse__Output {
@@ -24,4 +25,5 @@ export interface ReadMessagesResponse__Output {
   'failures': (number);
   'parked': (boolean);
   'allLanes': (_nemcon_v1_AllLanes__Output | null);
+  'behindParked': (string)[];
 }
