@@ -111,7 +111,7 @@ export class InteractiveKeys {
    * @throws NemconError if it is not known now whether the key was used
    */
   async take(id: TransactionId, key: TransactionKey, home: NodeId, caller: Waiting): Promise<KeyOutcome | null> {
-    const taken = await this.lock(id, home, caller);
+    const taken = await this.unlessStopped(key, this.lock(id, home, caller));
     if (taken.kind !== "aborted") return null;
     const withinMs = Math.min(caller.leftMs, ASKING_MS);
     const { used, missing } = await this.unlessStopped(key, this.options.keyed.ask(key, [home], withinMs));
@@ -140,7 +140,7 @@ export class InteractiveKeys {
   ): Promise<KeyOutcome | null> {
     const { id: transaction, key } = session;
     assert(key !== null, "only a key has a home");
-    const taken = await (first ?? this.lock(transaction, home, caller));
+    const taken = await this.unlessStopped(key, first ?? this.lock(transaction, home, caller));
     if (taken.kind !== "aborted") return null;
     const { reason, detail } = taken;
     const earlier = await this.insteadOfAbort({ transaction, key, participants: [home] }, reason, caller);
