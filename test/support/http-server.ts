@@ -13,3 +13,11 @@ export async function serveHttp(listener: RequestListener, tls?: ServerOptions):
   await once(server, "listening");
   return `${tls === undefined ? "http" : "https"}://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
+
+/** Answers a probe, as the manual asks of a service without the middleware. */
+export function probed(listener: RequestListener): RequestListener {
+  return (request, response) =>
+    request.headers["nemcon-ticket"] === "probe"
+      ? void response.writeHead(400, { "Nemcon-Failure": "TICKET_REFUSED" }).end()
+      : listener(request, response);
+}

@@ -71,7 +71,7 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
         }),
     };
     const url = await serveHttp((request, response) => {
-      asked.push(/part=(\w+)/.exec(String(request.headers["nemcon-call"]))?.[1]);
+      if (request.method !== "HEAD") asked.push(/part=(\w+)/.exec(String(request.headers["nemcon-call"]))?.[1]);
       site.listener(request, response);
     });
     const orders = await serviceAt("orders", {

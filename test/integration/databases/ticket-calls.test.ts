@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Transaction } from "../../../client/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { serveHttp } from "../../support/http-server.ts";
+import { probed, serveHttp } from "../../support/http-server.ts";
 import { callee } from "./callee.ts";
 import { ExternalCluster } from "./cluster.ts";
 
@@ -50,7 +50,9 @@ describe.skipIf(isMissing("postgres"))("a callee", () => {
   test("says in a header why it has failed, and only CONFLICT is retried", async () => {
     const { client } = await twoBanks();
     const said = ["CONFLICT a deadlock", "CONFLICT", "INVALID_REQUEST no CONFLICT here"];
-    const url = await serveHttp((_, response) => response.writeHead(500, { "Nemcon-Failure": said.shift() }).end());
+    const url = await serveHttp(
+      probed((_, response) => response.writeHead(500, { "Nemcon-Failure": said.shift() }).end()),
+    );
     expect(await client.transact((tx) => tx.on("a").fetch(url))).toMatchObject({
       reason: "NOT_JOINED",
       detail: expect.stringContaining("answered 500: INVALID_REQUEST no CONFLICT here"),
@@ -60,17 +62,21 @@ describe.skipIf(isMissing("postgres"))("a callee", () => {
   test("that is too slow aborts the transaction at its deadline, and is named", async () => {
     const { client, service } = await twoBanks();
     const closed: Promise<unknown>[] = [];
-    const url = await serveHttp((request, response) => {
-      closed.push(once(response, "close"));
-      if (request.url === "/body") response.write("half");
-    });
+    const url = await serveHttp(
+      probed((request, response) => {
+        closed.push(once(response, "close"));
+        if (request.url === "/body") response.write("half");
+      }),
+    );
     const unfinished = Promise.withResolvers<ServerResponse>();
-    const joins = await serveHttp((request, response) => {
-      unfinished.resolve(response);
-      void service
-        .adds(1)(String(request.headers["nemcon-ticket"]))
-        .then(() => response.write("read "));
-    });
+    const joins = await serveHttp(
+      probed((request, response) => {
+        unfinished.resolve(response);
+        void service
+          .adds(1)(String(request.headers["nemcon-ticket"]))
+          .then(() => response.write("read "));
+      }),
+    );
     const committed = await client.transact((tx) => tx.on("a").fetch(joins), SHORT);
     const stop = new AbortController();
     const ended = await Promise.all(

@@ -10,6 +10,7 @@ import { enlist } from "../../../orm/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
+import { probed } from "../../support/http-server.ts";
 import { callee } from "./callee.ts";
 import { add, ADD, ExternalCluster, until } from "./cluster.ts";
 import { setStandbys } from "./standbys.ts";
@@ -439,14 +440,16 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
 
     test("fetch sends the header, and aborts on any status but 2xx", async () => {
       const { client, service, balances } = await oneBank();
-      const http = createServer((request, response) => {
-        const status = Number(request.url?.slice(1, 4));
-        void service
-          .adds(1)(String(request.headers["nemcon-ticket"]))
-          .then(() =>
-            status === 0 ? response.destroy() : response.writeHead(status, { location: "/200" }).end("body"),
-          );
-      }).listen(0, "127.0.0.1");
+      const http = createServer(
+        probed((request, response) => {
+          const status = Number(request.url?.slice(1, 4));
+          void service
+            .adds(1)(String(request.headers["nemcon-ticket"]))
+            .then(() =>
+              status === 0 ? response.destroy() : response.writeHead(status, { location: "/200" }).end("body"),
+            );
+        }),
+      ).listen(0, "127.0.0.1");
       onTestFinished(() => void http.close());
       await once(http, "listening");
       const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}`;

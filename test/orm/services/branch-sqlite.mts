@@ -116,7 +116,7 @@ assert.deepEqual([await counts(), await items()], [[{ n: 5 }], "a"]);
 // A caught error leaves the request usable, also while a younger transaction writes the same table.
 const beside = async () => {
   await put("a");
-  const younger = await client.begin();
+  const younger = await service.outside(() => client.begin());
   await younger.on("shop").sql("INSERT INTO item (id) VALUES ('b')");
   await assert.rejects(put("a"), { code: "SQLITE_CONSTRAINT_PRIMARYKEY" });
   await younger.abort();

@@ -292,15 +292,17 @@ test("a late call is sent only after a commit", async () => {
   expect(await items()).toBe("commit");
 });
 
-test("a call to another spelling of a named origin is warned of", async () => {
+test("only a write to another spelling of a named origin is refused", async () => {
   const [url, other] = [
     await serveHttp((_, response) => response.end()),
     await serveHttp((_, response) => response.end()),
   ];
   const { service } = enlisted({ services: { [url.replace("http://127.0.0.1", "https://localhost")]: "file" } });
-  const warnings = watchWarnings();
-  expect(await service.transact(() => fetch(url).then(() => fetch(other)))).toMatchObject({ kind: "committed" });
-  expect(warnings()).toEqual([saying(`A call to ${url} carries no ticket`)]);
+  const method = "POST";
+  expect(await service.transact(() => fetch(url).then(() => fetch(other, { method })))).toMatchObject({
+    kind: "committed",
+  });
+  await expect(service.transact(() => fetch(url, { method }))).rejects.toThrow(`POST ${url}/ would commit alone`);
 });
 
 test("node:http gets a ticket too, also in the request of a pool that has no client", async () => {

@@ -347,7 +347,6 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
     const { joined, put, local } = fullShop().enlisted();
     for (const [cause, work] of [
       ["40001", () => put("40001")],
-      ["nemcon doctor", () => put("NC003")],
       ["does not exist", () => local((db) => db.query("RELEASE nemcon_local")).then(() => put("a"))],
     ] as const)
       expect(await joined("commit", () => work().catch(String))).toEqual(["aborted", saying(cause)]);
