@@ -147,7 +147,8 @@ def test_comments_and_data_change_no_fact() -> None:
 
 def test_each_assignment_of_an_update_is_judged_by_itself() -> None:
     for assignments, overwrites in {
-        "name = lower('a'), free = free - 1": False,
+        "name = lower('a'), free = free - 1": True,
+        "updated_at = lower('a'), free = free - 1": False,
         "free = abs(1) WHERE free > 0": True,
         "sold = name IS DISTINCT FROM 'a'": True,
         "free = CASE WHEN id = 1 THEN 5 ELSE stock.free END": True,

@@ -21,9 +21,9 @@ class SqlTest < Minitest::Test
     end
   end
 
-  def test_a_raised_version_column_does_not_make_an_update_relative
-    { "lock_version" => true, "rev" => true, '"__v"' => true, "prev" => false }.each do |column, overwrites|
-      assert_equal overwrites, postgres("UPDATE t SET a = $1, #{column} = #{column} + 1").overwrites?, column
+  def test_a_stored_value_is_guarded_beside_any_relative_column
+    %w[lock_version sold].each do |column|
+      assert_predicate postgres("UPDATE t SET a = $1, #{column} = #{column} + 1"), :overwrites?
     end
   end
 

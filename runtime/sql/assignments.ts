@@ -3,7 +3,7 @@
 import { isSymbol, isWord, listAt, nameOf, type Token } from "./tokens.ts";
 
 const CLAUSES = ["FROM", "WHERE", "RETURNING", "ORDER", "LIMIT"];
-const VERSION_COLUMN = /(version|revision|^rev|^__v)$/;
+const CHANGE_TIME_COLUMN = /^(last_?|date_?)?(updated?|modified)_?(at|on|date|time)?$/;
 const OPERATORS = new Set(["+", "-", "*", "/", "%", "|", "||", "&", "#", "^"]);
 /** Before a parenthesis, these words only choose or convert a value. */
 const CHOOSING = "COALESCE IFNULL NULLIF IF CAST WHEN THEN ELSE IN AND OR VALUES VALUE".split(" ");
@@ -20,14 +20,13 @@ export function assignmentsAt(tokens: readonly Token[], from: number): ReturnTyp
 }
 
 /**
- * One relative assignment is enough to make an update relative, since ORMs add a timestamp to `free = free - 1`.
- * A version column does not count, since ORMs also raise it in an update that does not check it.
+ * One stored value is enough, also beside a relative one. The time of the last change does not count, since ORMs
+ * add it to `free = free - 1`.
  *
  * @param proposed the name under which an upsert knows the row that it has tried to insert
  */
 export function isOverwrite(assignments: readonly (readonly Token[])[], proposed: string): boolean {
-  let storesData = false;
-  for (const assignment of assignments) {
+  return assignments.some((assignment) => {
     const sign = assignment.findIndex((token) => isSymbol(token, "="));
     const columns = new Set(
       assignment
@@ -37,10 +36,8 @@ export function isOverwrite(assignments: readonly (readonly Token[])[], proposed
     const value = assignment.slice(sign + 1);
     const isRelative =
       computes(value) && value.some((token, at) => columns.has(nameOf(token) ?? "") && isOldValue(value, at, proposed));
-    if (isRelative && !columns.values().every((column) => VERSION_COLUMN.test(column))) return false;
-    storesData ||= !isRelative && value.some(isData);
-  }
-  return storesData;
+    return !isRelative && value.some(isData) && !columns.values().every((column) => CHANGE_TIME_COLUMN.test(column));
+  });
 }
 
 /** `note = coalesce($1, note)` and `free = given.free` name their column too, and compute nothing from it. */

@@ -41,7 +41,12 @@
 - { sql: "UPDATE stock SET free = $1, version = version + 1", writes: [stock], overwrites: [stock] }
 - { sql: "UPDATE stock SET free = CASE WHEN id = 1 THEN 5 ELSE free END", writes: [stock], overwrites: [stock] }
 - { sql: "WITH s AS (UPDATE stock SET free = 1 RETURNING id) SELECT 1", writes: [stock], overwrites: [stock] }
-- { sql: "UPDATE stock SET free = free - 1, changed = 'today'", writes: [stock] }
+- { sql: "UPDATE stock SET free = 9, sold = sold + 1", writes: [stock], overwrites: [stock] }
+- { sql: "UPDATE stock SET sold = sold + 1, updated_by = $1", writes: [stock], overwrites: [stock] }
+- { sql: "UPDATE stock SET (free, updated_at) = ($1, $2)", writes: [stock], overwrites: [stock] }
+- { sql: 'UPDATE "stock" SET "free" = "free" - 1, "stock"."updated_at" = $1', writes: [stock] }
+- { sql: 'UPDATE stock SET free = free - 1, version = version + 1, "updatedAt" = $1', writes: [stock] }
+- { sql: "UPDATE stock SET updated_on = $1, modified = $1, last_modified_date = $1", writes: [stock] }
 - { sql: 'UPDATE "stock" SET "free" = (coalesce("stock"."free", 0) - $1)', writes: [stock] }
 - { sql: "UPDATE stock SET free = $1, note = coalesce($2, note)", writes: [stock], overwrites: [stock] }
 - { sql: "UPDATE stock SET free = v.free FROM (VALUES (1, 9)) v (id, free)", writes: [stock], overwrites: [stock] }

@@ -1,9 +1,11 @@
 package sqltext
 
 import (
+	"regexp"
 	"slices"
-	"strings"
 )
+
+var changeTimeColumn = regexp.MustCompile("^(last_?|date_?)?(updated?|modified)_?(at|on|date|time)?$")
 
 // assignmentsAt takes the index of the token after SET, and also returns that of the token after the assignments.
 func assignmentsAt(statement tokens, from int) ([]tokens, int) {
@@ -17,20 +19,18 @@ func assignmentsAt(statement tokens, from int) ([]tokens, int) {
 }
 
 // isOverwrite tells an update that stores values of the application from one that computes them from the row. One
-// relative assignment makes it relative, since ORMs add a timestamp to free = free - 1. A version column does not
-// count, since ORMs also raise it in an update that does not check it.
+// stored value is enough, also beside a relative one. The time of the last change does not count, since ORMs add it to
+// free = free - 1.
 func isOverwrite(assignments []tokens) bool {
-	storesData := false
 	for _, assignment := range assignments {
 		sign := slices.IndexFunc(assignment, func(each token) bool { return each.isSymbol("=") })
 		columns, value := columnsIn(assignment[:max(sign, 0)]), assignment[sign+1:]
 		isRelative := computes(value) && usesOldValue(value, columns)
-		if isRelative && slices.ContainsFunc(columns, isDataColumn) {
-			return false
+		if !isRelative && slices.ContainsFunc(value, isData) && slices.ContainsFunc(columns, isDataColumn) {
+			return true
 		}
-		storesData = storesData || (!isRelative && slices.ContainsFunc(value, isData))
 	}
-	return storesData
+	return false
 }
 
 func columnsIn(target tokens) (columns []string) {
@@ -42,9 +42,7 @@ func columnsIn(target tokens) (columns []string) {
 	return columns
 }
 
-func isDataColumn(name string) bool {
-	return !strings.HasSuffix(name, "version") && !strings.HasSuffix(name, "revision") && name != "rev" && name != "__v"
-}
+func isDataColumn(name string) bool { return !changeTimeColumn.MatchString(name) }
 
 // computes is false for a value that is only chosen or converted, as in note = coalesce($1, note).
 func computes(value tokens) bool {

@@ -5,7 +5,7 @@ cases:
       [
         1a UPDATE stock SET free = free - 1 WHERE id = 1,
         2a SELECT free FROM stock WHERE id = 1,
-        "2a UPDATE stock SET free = free - 1, version = 5 WHERE id = 1",
+        "2a UPDATE stock SET free = free - 1, version = version + 1 WHERE id = 1",
       ]
     holds: (SELECT free FROM stock WHERE id = 1) = 8
   - case: the last items go to one of three buyers, after the first has aborted

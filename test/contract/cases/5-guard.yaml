@@ -22,6 +22,16 @@ cases:
     joined: [1, 2]
     holds: (SELECT free FROM stock WHERE id = 1) = 8
     retried: true
+  - case: the value is written back beside a relative column
+    steps:
+      [
+        1a UPDATE stock SET free = free - 1 WHERE id = 1,
+        2a SELECT free FROM stock WHERE id = 1,
+        "2a UPDATE stock SET free = {read} - 1, id = id + 0 WHERE id = 1",
+      ]
+    joined: [1, 2]
+    holds: (SELECT free FROM stock WHERE id = 1) = 8
+    retried: true
   - case: the write is an upsert
     database: postgres
     steps:

@@ -45,10 +45,10 @@ test.for([
   ["free = CASE WHEN id = 1 THEN -5 ELSE stock.free END", true],
   ["sold = a IS DISTINCT FROM b, free = 1", true],
   ["free = CASE WHEN id = 1 THEN 5 ELSE free - 1 END", false],
-  ["most = stock.limit, free = free - 1", false],
-  ["(free, version) = (free - 1, version + 1), note = 'a'", false],
-  ["versions = versions + 1, note = 'a'", false],
-  ["prev = prev + 1, note = 'a'", false],
+  ["updated_at = stock.limit, free = 1", true],
+  ["(free, version) = (free - 1, version + 1), updated_at = 'a'", false],
+  ["sold = sold + 1, note = 'a'", true],
+  ["sold = sold + 1, not_updated_at = 'a'", true],
   ["list[1] = other", false],
 ] as const)("PostgreSQL's SET %s overwrites: %s", ([assignments, overwrites]) => {
   const sql = `INSERT INTO stock VALUES (1) ON CONFLICT (id) DO UPDATE SET ${assignments}`;

@@ -10,7 +10,7 @@ namespace Nemcon\Laravel\Internal\Sql;
 final class Assignments
 {
     private const CLAUSES = ['from', 'where', 'returning', 'order', 'limit'];
-    private const VERSION_COLUMN = '/(version|revision|^rev|^__v)$/';
+    private const CHANGE_TIME_COLUMN = '/^(last_?|date_?)?(updated?|modified)_?(at|on|date|time)?$/';
     private const OPERATORS = ['+', '-', '*', '/', '%', '|', '&', '#', '^'];
     /** Before a parenthesis, these words only choose or convert a value. */
     private const CHOOSING = [
@@ -28,23 +28,22 @@ final class Assignments
     }
 
     /**
-     * One relative assignment is enough to make an update relative, since ORMs add a timestamp to `free = free - 1`.
-     * A version column does not count, since ORMs also raise it in an update that does not check it.
+     * One stored value is enough, also beside a relative one. The time of the last change does not count, since ORMs
+     * add it to `free = free - 1`.
      */
     public function overwrite(): bool
     {
-        $storesData = false;
         foreach ($this->split() as $assignment) {
             $sign = (int) array_search('=', $assignment, true);
             $columns = self::columnsIn(array_slice($assignment, 0, $sign));
             $value = array_slice($assignment, $sign + 1);
-            if (!self::computes($value) || !$this->hasOldValue($columns, $value)) {
-                $storesData = $storesData || array_intersect($value, self::DATA) || preg_grep('/^\.?\d/', $value);
-            } elseif (preg_grep(self::VERSION_COLUMN, $columns, PREG_GREP_INVERT)) {
-                return false;
+            $isData = array_intersect($value, self::DATA) || preg_grep('/^\.?\d/', $value);
+            $isRelative = self::computes($value) && $this->hasOldValue($columns, $value);
+            if ($isData && !$isRelative && preg_grep(self::CHANGE_TIME_COLUMN, $columns, PREG_GREP_INVERT)) {
+                return true;
             }
         }
-        return $storesData;
+        return false;
     }
 
     /** @return array<int, list<string>> the tokens of each assignment */

@@ -8,7 +8,7 @@ from typing import Literal
 BEFORE_NAME = {"only", "lateral", "table"}
 AFTER_TABLES = {"where", "group", "having", "window", "order", "limit", "offset", "fetch", "returning"}
 OTHER_QUERY = {"union", "except", "intersect", "values", "with"}
-VERSION_COLUMN = re.compile(r".*version|.*revision|rev|__v")
+CHANGE_TIME_COLUMN = re.compile("(last_?|date_?)?(updated?|modified)_?(at|on|date|time)?")
 OPERATORS = {"+", "-", "*", "/", "%", "%%", "|", "&", "#", "^"}
 # Before a parenthesis, these words only choose or convert a value.
 CHOOSING = {"coalesce", "nullif", "cast", "when", "then", "else", "in", "and", "or", "values"}
@@ -124,20 +124,18 @@ class _Walk:
 
 def is_overwrite(after_set: list[str]) -> bool:
     """
-    One relative assignment is enough to make an update relative, since ORMs add a timestamp to `free = free - 1`.
-    A version column does not count, since ORMs also raise it in an update that does not check it.
+    One stored value is enough, also beside a relative one. The time of the last change does not count, since ORMs
+    add it to `free = free - 1`.
     """
-    stores_data = False
     for assignment in _assignments(after_set):
         sign = assignment.index("=") if "=" in assignment else 0
-        columns = {name for name in map(_name, assignment[:sign]) if name}
+        columns = {name for at in range(sign) if assignment[at + 1] != "." and (name := _name(assignment[at]))}
         value = assignment[sign + 1 :]
         has_old_value = any(_name(word) in columns and _is_old_value(value, at) for at, word in enumerate(value))
-        if not (has_old_value and _computes(value)):
-            stores_data |= any(map(_is_data, value))
-        elif not all(map(VERSION_COLUMN.fullmatch, columns)):
-            return False
-    return stores_data
+        is_relative = has_old_value and _computes(value)
+        if not is_relative and any(map(_is_data, value)) and not all(map(CHANGE_TIME_COLUMN.fullmatch, columns)):
+            return True
+    return False
 
 
 def _assignments(words: list[str]) -> Iterator[list[str]]:

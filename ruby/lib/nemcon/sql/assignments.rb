@@ -5,7 +5,7 @@ module Nemcon
     # Tells an UPDATE that stores values of the application from one that computes them from the row.
     class Assignments
       CLAUSES = %w[from where returning order limit].freeze
-      VERSION_COLUMN = /(version|revision|\Arev|\A__v)\z/
+      CHANGE_TIME_COLUMN = /\A(last_?|date_?)?(updated?|modified)_?(at|on|date|time)?\z/
       OPERATORS = %w[+ - * / % | & # ^].freeze
       # Before a parenthesis, these words only choose or convert a value.
       CHOOSING = %w[coalesce ifnull nullif if cast when then else in and or values].freeze
@@ -19,11 +19,12 @@ module Nemcon
         @proposed = proposed
       end
 
-      # One relative assignment is enough to make an update relative, since ORMs add a timestamp to `free = free - 1`.
-      # A version column does not count, since ORMs also raise it in an update that does not check it.
+      # One stored value is enough, also beside a relative one. The time of the last change does not count, since ORMs
+      # add it to `free = free - 1`.
       def overwrite?
-        relative, absolute = list.map { columns_and_value(_1) }.partition { relative?(*_1) }
-        relative.all? { |columns, _| columns.all?(VERSION_COLUMN) } && absolute.any? { |_, value| data?(value) }
+        list.map { columns_and_value(_1) }.any? do |columns, value|
+          data?(value) && !relative?(columns, value) && !columns.all?(CHANGE_TIME_COLUMN)
+        end
       end
 
       private

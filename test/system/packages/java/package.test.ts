@@ -55,7 +55,7 @@ test("commands are refused by name, and never words in data or comments", async 
     "CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT 1; END": "||||",
     "SELECT ((('unclosed": "||||",
     "UPDATE stock SET free = 1, rev = rev + 1, __v = __v + 1": "||stock|stock|",
-    "UPDATE stock SET free = 1, prev = prev + 1": "||stock||",
+    "UPDATE stock SET free = 1, prev = prev + 1": "||stock|stock|",
   };
   expect(await factsOf(Object.keys(expected))).toEqual(expected);
 });

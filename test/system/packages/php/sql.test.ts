@@ -40,13 +40,13 @@ describe.skipIf(isFrameworkMissing("laravel"))("the package for Laravel", () => 
     expectTables(noise.flatMap((data) => own.map((entry) => ({ ...entry, sql: disguise(entry.sql, data) }))));
   });
 
-  test("does not take an update for relative since it raises a version column", () => {
+  test("guards a stored value beside any relative column", () => {
     const raise = (column: string) => `UPDATE t SET a = ?, ${column} = ${column} + 1`;
     expectFact("overwrites", {
       [raise("lock_version")]: ["t"],
       [raise("rev")]: ["t"],
       [raise('"__v"')]: ["t"],
-      [raise("prev")]: [],
+      [raise("sold")]: ["t"],
     });
   });
 

@@ -12,7 +12,8 @@ import java.util.stream.IntStream;
  * Tells an UPDATE that stores values of the application from one that computes them from the row.
  */
 final class Assignments {
-  private static final Pattern VERSION_COLUMN = Pattern.compile(".*version|.*revision|rev|__v");
+  private static final Pattern CHANGE_TIME_COLUMN =
+      Pattern.compile("(last_?|date_?)?(updated?|modified)_?(at|on|date|time)?");
   private static final String[] OPERATORS = {"+", "-", "*", "/", "%", "|", "&", "#", "^"};
 
   /** Before a parenthesis, these words only choose or convert a value. */
@@ -56,12 +57,10 @@ final class Assignments {
   }
 
   /**
-   * One relative assignment is enough to make an update relative, since ORMs add a timestamp to
-   * {@code free = free - 1}. A version column does not count, since ORMs also raise it in an update
-   * that does not check it.
+   * One stored value is enough, also beside a relative one. The time of the last change does not
+   * count, since ORMs add it to {@code free = free - 1}.
    */
   boolean overwrite() {
-    var storesData = false;
     for (var assignment : assignments) {
       var sign = assignment.indexOf(new Token(Token.Kind.SYMBOL, "="));
       var columns = columnsIn(assignment.subList(0, Math.max(sign, 0)));
@@ -69,12 +68,12 @@ final class Assignments {
       var isRelative =
           computes(value)
               && IntStream.range(0, value.size()).anyMatch(at -> isOldValue(value, at, columns));
-      if (isRelative && !columns.stream().allMatch(VERSION_COLUMN.asMatchPredicate())) {
-        return false;
+      var isChangeTime = columns.stream().allMatch(CHANGE_TIME_COLUMN.asMatchPredicate());
+      if (!isRelative && !isChangeTime && value.stream().anyMatch(Assignments::isData)) {
+        return true;
       }
-      storesData |= !isRelative && value.stream().anyMatch(Assignments::isData);
     }
-    return storesData;
+    return false;
   }
 
   private static Set<String> columnsIn(List<Token> target) {
