@@ -160,7 +160,7 @@ def test_a_caught_error_of_an_inner_atomic_is_named(sync_api: Alchemy) -> None:
         sync_api.atomic(work)
 
 
-def test_mistaken_calls_are_named(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+def test_mistaken_calls_are_named(sync_api: Alchemy) -> None:
     service = sync_api.service
     for call in (service.atomic, service.transact):
         with pytest.raises(TypeError, match="neither a context manager"):
@@ -174,9 +174,10 @@ def test_mistaken_calls_are_named(sync_api: Alchemy, caplog: pytest.LogCaptureFi
     with pytest.raises(nemcon.NemconError, match="a str, not UUID"):
         service.transact(print, key=uuid.uuid4())
     service.atomic(lambda: None)
-    assert "NEMCON_KEY_IGNORED" not in caplog.text
-    service.transact(lambda _: None, key=None)
-    assert "NEMCON_KEY_IGNORED" in caplog.text
+    for key in (None, f"event:{None}", "event-undefined", "None"):
+        with pytest.raises(nemcon.NemconError, match="None"):
+            service.transact(pytest.fail, key=key)
+    assert service.transact(lambda _: 1, key=f"{uuid.uuid4()}:AllOrNone") == 1
 
 
 def test_atomic_does_not_commit_apart_from_the_transaction_around_it(sync_api: Alchemy) -> None:

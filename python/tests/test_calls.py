@@ -1,11 +1,14 @@
 """Calls to the addresses in the option `services`, by each HTTP client (docs/use/calls.md)."""
 
 import asyncio
-import io
 import socket
 import threading
+import uuid
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from dataclasses import replace
+from functools import partial
 from http.client import HTTPConnection
 from typing import Any
 from urllib.error import HTTPError
@@ -20,12 +23,14 @@ import requests
 import sqlalchemy
 import urllib3
 from conftest import IN_SOAK
-from stacks import NEVER_S, Regret, Stack, sell, serve_wsgi, sold, url_for, urlopen
+from stacks import NEVER_S, Regret, RejectedForm, Stack, sell, serve_wsgi, sold, url_for, urlopen
 from tornado.curl_httpclient import CurlAsyncHTTPClient
 from tornado.httpclient import HTTPClient
 
 import nemcon
+from nemcon._calls.option import name_services
 from nemcon._calls.services import named_services
+from nemcon._core.proof import drop_proofs
 from nemcon.sqlalchemy import enlist
 
 Get = Callable[..., int]
@@ -38,6 +43,12 @@ class Gateway:
         self.refusals: list[int] = []
         self.statuses: list[int | Callable[[], object]] = []
         self.headers: list[str | None] = []
+        # The headers of each probe, and the statuses with which the gateway answers probes itself.
+        self.probes: list[dict[str, Any]] = []
+        self.probe_refusals: list[int] = []
+        self.drops_tickets = False
+        self.elsewhere_calls: list[str] = []
+        self.elsewhere = serve_wsgi(self._note_call)
         self.url = serve_wsgi(self._refuse)
         self.engine = sqlalchemy.create_engine(url_for("psycopg"))
         with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -50,15 +61,28 @@ class Gateway:
         with self.engine.begin() as connection:
             connection.exec_driver_sql(sql)
 
+    def _note_call(self, environ: dict[str, Any], start: Any) -> Any:
+        self.elsewhere_calls.append(environ["REQUEST_METHOD"])
+        start("200 OK", [])
+        return []
+
     def _refuse(self, environ: dict[str, Any], start: Any) -> Any:
-        self.headers.append(environ.get("HTTP_NEMCON_CALL"))
-        if not self.refusals:
+        is_probe = environ["REQUEST_METHOD"] == "HEAD"
+        if is_probe:
+            self.probes.append(dict(environ))
+        else:
+            self.headers.append(environ.get("HTTP_NEMCON_CALL"))
+        if self.drops_tickets:
+            del environ["HTTP_NEMCON_TICKET"]
+        refusals = self.probe_refusals if is_probe else self.refusals
+        if not refusals:
             return self.service.wsgi(self._sell)(environ, start)
-        start(f"{self.refusals.pop(0)} No", [])
+        start(f"{refusals.pop(0)} No", [])
         return []
 
     def _sell(self, environ: dict[str, Any], start: Any) -> Any:
-        self.run(sell(environ["PATH_INFO"].rpartition("/")[2]))
+        if environ["REQUEST_METHOD"] != "HEAD":
+            self.run(sell(environ["PATH_INFO"].rpartition("/")[2]))
         status = self.statuses.pop(0) if self.statuses else 200
         start(f"{status() if callable(status) else status} Fine", [("Location", environ["QUERY_STRING"])])
         return []
@@ -72,11 +96,11 @@ def gateway() -> Iterator[Gateway]:
     own.engine.dispose()
 
 
-def by_requests(url: str, headers: Any = None, body: Any = None, retries: Any = 0) -> int:
+def by_requests(url: str, headers: Any = None, body: Any = None, retries: Any = 0, method: str = "POST") -> int:
     with requests.Session() as session:
         session.trust_env = False
         session.mount("http://", requests.adapters.HTTPAdapter(max_retries=retries))
-        return session.get(url, headers=headers, data=body).status_code
+        return session.request(method, url, headers=headers, data=body).status_code
 
 
 # Loading the certificates would take longer than the call.
@@ -85,12 +109,12 @@ HTTPX: dict[str, Any] = {"trust_env": False, "verify": False, "follow_redirects"
 
 def by_httpx(url: str, headers: Any = None, body: Any = b"body") -> int:
     with httpx.Client(**HTTPX) as client:
-        return client.request("GET", url, headers=headers, content=body).status_code
+        return client.request("POST", url, headers=headers, content=body).status_code
 
 
 async def get_async(url: str, headers: Any = None) -> int:
     async with httpx.AsyncClient(**HTTPX) as client:
-        return (await client.get(url, headers=headers)).status_code
+        return (await client.post(url, headers=headers, content=b"body")).status_code
 
 
 def by_httpx2(url: str, headers: Any = None) -> int:
@@ -102,7 +126,7 @@ def by_async_httpx(url: str, headers: Any = None) -> int:
     return asyncio.run(get_async(url, headers))
 
 
-def by_urllib(url: str, headers: Any = None, body: Any = None) -> int:
+def by_urllib(url: str, headers: Any = None, body: Any = b"body") -> int:
     try:
         with urlopen(Request(url, body, headers or {})) as response:
             return int(response.status)
@@ -174,16 +198,16 @@ def test_each_request_of_a_redirect_has_a_ticket_only_for_a_named_prefix(gateway
         get(f"{gateway.stock}/a?/api/stock/b?/apis/alone")
         raise Regret
 
-    gateway.statuses = [307, 302]
+    gateway.statuses = [302, 302]
     with pytest.raises(Regret):
         gateway.service.atomic(work)
     assert (sold(), [each and each[:6] for each in gateway.headers[-3:]]) == (["alone"], ["step=1", "step=2", None])
 
 
 @any_client
-def test_a_4xx_continues_and_a_5xx_or_no_answer_aborts(gateway: Gateway, get: Get) -> None:
-    gateway.statuses = [499, 500]
-    assert (gateway.service.atomic(lambda: get(f"{gateway.stock}/a", {"Nemcon-Ticket": "old"})), sold()) == (499, ["a"])
+def test_a_5xx_or_no_answer_aborts(gateway: Gateway, get: Get) -> None:
+    gateway.statuses = [200, 500]
+    assert (gateway.service.atomic(lambda: get(f"{gateway.stock}/a", {"Nemcon-Ticket": "old"})), sold()) == (200, ["a"])
     heard = []
     abort = abort_of(gateway, lambda: heard.append(get(f"{gateway.stock}/a?secret")))
     assert (heard, abort.retryable, "/a answered 500." in abort.detail) == ([500], False, True)
@@ -222,23 +246,193 @@ def test_a_joined_request_calls_on_and_passes_a_conflict_back(gateway: Gateway, 
     assert (any_stack.order(handler)[0], sold(), gateway.statuses) == (200, ["a"], [])
 
 
-def test_behind_the_proxy_a_4xx_aborts_after_a_call(gateway: Gateway, any_stack: Stack, monkeypatch: Any) -> None:
-    def refuse_after_call() -> int:
-        call_from(any_stack, f"{gateway.stock}/a")
-        return 402
+@each_client
+def test_a_refused_post_only_marks_the_transaction(gateway: Gateway, get: Get) -> None:
+    def work(headers: Any = None) -> None:
+        gateway.statuses = [409]
+        heard.append(get(f"{gateway.stock}/a", headers))
+        gateway.run(sell("order"))
+        heard.append("goes on")
 
-    def refuse_after_write() -> int:
-        any_stack.auto(sell("b"))
-        return 402
+    heard: list[object] = []
+    assert abort_of(gateway, work).detail.startswith(f"POST {gateway.stock}/a answered 409. To go on")
+    assert heard == [409, "goes on"]
+    with pytest.raises(ZeroDivisionError):
+        gateway.service.atomic(lambda: [step() for step in (work, lambda: 1 / 0)])
+    assert "Nemcon-Accept: 409" in abort_of(gateway, partial(work, {"Nemcon-Accept": "404"})).detail
+    gateway.service.atomic(partial(work, {"Nemcon-Accept": "404, 409"}))
+    assert sold() == ["a", "order"]
 
-    def proxied(handler: Any) -> Request:
-        return Request(direct(handler).full_url, method="POST", headers={"Nemcon-Context": "c"})
 
-    direct = any_stack.request
-    assert (any_stack.order(refuse_after_call)[0], sold()) == (402, ["a"])
-    monkeypatch.setattr(any_stack, "request", proxied)
-    assert (any_stack.order(refuse_after_call)[0], sold()) == (402, [])
-    assert (any_stack.order(refuse_after_write)[0], sold()) == (402, ["b"])
+def test_a_get_goes_on_after_a_4xx(gateway: Gateway) -> None:
+    gateway.statuses = [404]
+    assert (gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/a", method="GET")), sold()) == (404, ["a"])
+
+
+@pytest.mark.parametrize("accept", ["500", "200", "4xx", "404 409"])
+def test_only_a_4xx_can_be_accepted(gateway: Gateway, accept: str) -> None:
+    sent = len(gateway.headers)
+    abort = abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a", {"Nemcon-Accept": accept}))
+    assert ("Nemcon-Accept names" in abort.detail, len(gateway.headers)) == (True, sent)
+
+
+def test_a_callee_commits_its_call_only_with_a_success_of_its_own(gateway: Gateway, any_stack: Stack) -> None:
+    def after(call: Callable[[str], object], status: int) -> int:
+        call(f"{gateway.stock}/a")
+        return status
+
+    assert (any_stack.order(partial(after, by_requests, 402))[0], sold()) == (402, [])
+    assert (any_stack.order(partial(after, partial(by_requests, method="GET"), 401))[0], sold()) == (401, ["a"])
+    gateway.statuses = [409, 409]
+    assert (any_stack.order(partial(after, by_requests, 402))[0], sold()) == (402, [])
+    status, failure = any_stack.order(partial(after, by_requests, 200))
+    assert (status, "/a answered 409" in failure, "Nemcon-Accept" in failure, sold()) == (500, True, True, [])
+
+    def accepting(tx: nemcon.Transaction) -> None:
+        request = any_stack.request(partial(after, by_requests, 402))
+        request.add_header("Nemcon-Accept", "402")
+        tx.on("stock").fetch(request)
+
+    nemcon.transact(accepting)
+    assert sold() == ["a"]
+
+
+@pytest.mark.parametrize("result", [RejectedForm(), {"errors": [{"message": "Sold out."}]}])
+def test_a_failure_with_the_status_200_counts_as_400(gateway: Gateway, stack: Stack, result: object) -> None:
+    def handler() -> object:
+        stack.auto(sell("a"))
+        if isinstance(result, Exception):
+            raise result
+        return result
+
+    name_services({stack.url: "stock"})
+    call = partial(by_requests, stack.request(handler).full_url)
+    assert "answered 200 for a failure" in abort_of(gateway, call).detail
+    assert (gateway.service.atomic(partial(call, {"Nemcon-Accept": "400"})), sold()) == (200, ["a"])
+
+
+@each_client
+def test_a_service_that_does_not_join_gets_no_call(gateway: Gateway, get: Get, monkeypatch: Any) -> None:
+    drop_proofs()
+    with monkeypatch.context() as patch:
+        patch.setattr(gateway, "drops_tickets", True)
+        abort = abort_of(gateway, lambda: get(f"{gateway.stock}/a"))
+    assert (abort.reason, abort.retryable, '"probe": False' in abort.detail) == ("NOT_JOINED", False, True)
+    gateway.probes.clear()
+    gateway.service.atomic(lambda: [get(f"{gateway.stock}/{id}?q", {"Authorization": "ann"}) for id in "ab"])
+    probes = [(each["PATH_INFO"], each["QUERY_STRING"], each["HTTP_AUTHORIZATION"]) for each in gateway.probes]
+    assert (probes[:1], sold()) == ([("/api/stock/a", "q", "ann")], ["a", "b"])
+
+
+def test_a_proof_is_shared_and_ends_when_nobody_joins(gateway: Gateway, monkeypatch: Any) -> None:
+    def order(id: str) -> int:
+        return gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/{id}"))
+
+    monkeypatch.setattr("nemcon._core.proof.VALID_S", NEVER_S)
+    drop_proofs()
+    gateway.probes.clear()
+    with ThreadPoolExecutor(4) as threads:
+        assert (list(threads.map(order, "abcd")), sold(), len(gateway.probes)) == ([200] * 4, [*"abcd"], 1)
+    monkeypatch.setattr(gateway, "drops_tickets", True)
+    for id in "ef":
+        with pytest.raises(nemcon.TransactionAborted, match="NOT_JOINED"):
+            order(id)
+    assert sold() == ["e"]
+
+
+@each_client
+@pytest.mark.parametrize("status", [401, 503, 504])
+def test_a_client_may_try_again_after_a_probe_has_met_an_obstacle(gateway: Gateway, get: Get, status: int) -> None:
+    drop_proofs()
+    gateway.probe_refusals = [status]
+    gateway.service.atomic(lambda: get(f"{gateway.stock}/a") == status and get(f"{gateway.stock}/a"))
+    assert sold() == ["a"]
+
+
+def test_an_explicit_fetch_probes_too(gateway: Gateway, monkeypatch: Any) -> None:
+    def order(id: str, **options: bool) -> str:
+        with pytest.raises(nemcon.TransactionAborted) as aborted:
+            nemcon.transact(lambda tx: tx.on("stock").fetch(Request(f"{gateway.stock}/{id}", b""), **options))
+        return aborted.value.detail
+
+    drop_proofs()
+    monkeypatch.setattr(gateway, "drops_tickets", True)
+    assert ("probe=False" in order("a"), sold()) == (True, [])
+    assert ("probe" in order("b", probe=False), sold()) == (False, ["b"])
+
+
+def test_a_service_can_be_named_without_a_probe(gateway: Gateway) -> None:
+    name_services({f"{gateway.url}/trusted": {"participant": "stock", "probe": False}})
+    gateway.probes.clear()
+    gateway.service.atomic(lambda: by_requests(f"{gateway.url}/trusted/a"))
+    assert (gateway.probes, sold()) == ([], ["a"])
+    with pytest.raises(nemcon.NemconError, match="services must be"):
+        name_services({gateway.url: {"participant": "stock", "prob": False}})
+
+
+def conflict_after(gateway: Gateway, step: Callable[[], object]) -> Callable[[], None]:
+    """Its first run loses a conflict."""
+    conflicts = ["DO $$ BEGIN RAISE SQLSTATE '40001'; END $$"]
+    gateway.elsewhere_calls.clear()
+
+    def work() -> None:
+        step()
+        if conflicts:
+            gateway.run(conflicts.pop())
+
+    return work
+
+
+@each_client
+def test_work_that_has_posted_elsewhere_does_not_run_again(gateway: Gateway, get: Get) -> None:
+    abort = abort_of(gateway, conflict_after(gateway, lambda: get(f"{gateway.elsewhere}/secret")))
+    assert (abort.reason, abort.retryable, gateway.elsewhere_calls) == ("CONFLICT", False, ["POST"])
+    assert (f"POST {gateway.elsewhere}" in abort.detail, "secret" in abort.detail) == (True, False)
+    gateway.service.atomic(conflict_after(gateway, nemcon.outside()(lambda: get(gateway.elsewhere))))
+    assert gateway.elsewhere_calls == ["POST", "POST"]
+
+
+@pytest.mark.parametrize("get", [by_http_client, by_aiohttp, by_tornado, by_pycurl, partial(by_requests, method="GET")])
+def test_work_that_has_only_read_elsewhere_runs_again(gateway: Gateway, get: Get) -> None:
+    gateway.service.atomic(conflict_after(gateway, lambda: get(f"{gateway.elsewhere}/")))
+    assert gateway.elsewhere_calls == ["GET", "GET"]
+
+
+@pytest.mark.parametrize("loser", ["caller", "callee"])
+def test_a_callee_that_has_posted_elsewhere_tells_its_caller(gateway: Gateway, stack: Stack, loser: str) -> None:
+    def handler() -> None:
+        call_from(stack, gateway.elsewhere)
+        if loser == "callee":
+            stack.auto("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
+
+    name_services({stack.url: "stock"})
+    abort = abort_of(gateway, conflict_after(gateway, lambda: by_requests(stack.request(handler).full_url)))
+    assert (abort.reason, abort.retryable, gateway.elsewhere_calls) == ("CONFLICT", False, ["POST"])
+    assert gateway.elsewhere in abort.detail
+
+
+def test_a_call_port_of_the_proxy_joins(gateway: Gateway, any_stack: Stack) -> None:
+    def once_with(ports: str) -> Any:
+        def call(ticket: str) -> Any:
+            url = any_stack.request(lambda: call_from(any_stack, gateway.elsewhere)).full_url
+            with urlopen(Request(url, b"", {"Nemcon-Ticket": ticket, "Nemcon-Call-Ports": ports})) as response:
+                return response.headers["Nemcon-Once"]
+
+        return nemcon.transact(lambda tx: tx.on("stock").invite(call))
+
+    assert once_with("1") == f"POST {gateway.elsewhere}"
+    assert once_with(f"1, {gateway.elsewhere.rpartition(':')[2]}") is None
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_a_call_has_a_key_only_if_its_transaction_has_one(gateway: Gateway, any_stack: Stack, is_nested: bool) -> None:
+    gateway.service._source.options = replace(gateway.service._source.options, idempotency=nemcon.Idempotency(str))
+    call = keyed = partial(by_requests, f"{gateway.stock}/a", {"Idempotency-Key": "k"})
+    if is_nested:
+        name_services({any_stack.url: "stock"})
+        call = partial(by_requests, any_stack.request(keyed).full_url)
+    assert "its transaction has no key" in abort_of(gateway, call).detail
+    assert (gateway.service.transact(lambda _: call(), key=str(uuid.uuid4())), sold()) == (200, ["a"])
 
 
 def test_a_rollback_keeps_the_response_after_a_lasting_failure_of_a_call(gateway: Gateway, any_stack: Stack) -> None:
@@ -290,55 +484,41 @@ def test_a_cancelled_call_aborts_although_its_callee_prepares(gateway: Gateway) 
 
 def test_a_client_that_retries_commits_once_and_an_outage_has_three_reruns(gateway: Gateway) -> None:
     def retrying() -> int:
-        return by_requests(f"{gateway.stock}/a", retries=urllib3.Retry(9, status_forcelist=[429, 500, 503]))
+        return by_requests(
+            f"{gateway.stock}/a", retries=urllib3.Retry(9, allowed_methods=None, status_forcelist=[429, 500, 503])
+        )
 
     gateway.refusals = [429, 500, *[503] * 6, 429, 429]
-    assert abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).reason == "NOT_JOINED"
+    assert abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).reason == "NOT_ACTIVE"
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (False, 8)
     assert (abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).retryable, len(gateway.refusals)) == (True, 7)
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (True, 3)
     assert (gateway.service.atomic(retrying), sold()) == (200, ["a"])
 
 
-@pytest.mark.parametrize("send", [by_requests, by_httpx, by_urllib])
-def test_only_the_same_request_makes_up_for_a_refused_one(gateway: Gateway, send: Get) -> None:
-    def after(refusal: int, query: str, body: bytes, **headers: str) -> Callable[[], None]:
-        def work() -> None:
-            runs.append(send(f"{gateway.stock}/a", None, b"a"))
-            if runs[-1] != 200:
-                send(f"{gateway.stock}/a{query}", headers, body)
-
-        gateway.refusals = [refusal]
-        runs.clear()
-        return work
-
-    runs: list[int] = []
-    assert abort_of(gateway, after(429, "", b"b")).reason == "NOT_JOINED"
-    assert abort_of(gateway, after(429, "?b", b"a")).reason == "NOT_JOINED"
-    gateway.service.atomic(after(401, "", b"a", Authorization="b", traceparent="b"))
-    assert (runs, sold()) == ([401], ["a"])
-    gateway.service.atomic(after(429, "", b"a", Authorization="b"))
-    assert (runs, sold()) == ([429, 200], ["a"])
-
-
-def test_a_repeat_whose_body_cannot_be_compared_makes_the_work_run_again(gateway: Gateway) -> None:
+@any_client
+@pytest.mark.parametrize("status", [401, 408, 429])
+def test_a_repeat_of_a_call_that_has_written_runs_the_work_again(gateway: Gateway, get: Get, status: int) -> None:
     def work() -> None:
-        runs.append(by_requests(f"{gateway.stock}/a", body=io.BytesIO(b"a")))
+        runs.append(get(f"{gateway.stock}/a?1"))
         if runs[-1] != 200:
-            by_requests(f"{gateway.stock}/a", body=io.BytesIO(b"a"))
+            get(f"{gateway.stock}/a?2")
 
     runs: list[int] = []
-    gateway.refusals = [429]
+    gateway.statuses = [status]
     gateway.service.atomic(work)
-    assert (runs, sold()) == ([429, 200], ["a"])
+    assert (runs, sold()) == ([status, 200], ["a"])
 
 
-def test_a_call_that_commits_alone_by_mistake_gives_a_warning(gateway: Gateway, caplog: Any) -> None:
+def test_a_post_that_would_commit_alone_by_mistake_is_refused(gateway: Gateway) -> None:
     nemcon.transact(lambda tx: tx.on("stock").fetch(Request(f"{gateway.stock}/a")))
-    gateway.service.atomic(lambda: by_requests(f"{gateway.url}/API/b"))
-    nemcon.transact(lambda _: by_requests(f"{gateway.stock}/c"))
-    codes = [each.code for each in caplog.records if each.name == "nemcon"]
-    assert (codes, sold()) == (["NEMCON_UNNAMED_ORIGIN", "NEMCON_CLIENT_TRANSACT"], ["a", "b", "c"])
+    assert sold() == ["a"]
+    for url in (f"{gateway.url}/API/b", f"{gateway.stock.replace('127.0.0.1', 'localhost')}/b"):
+        assert "/b would commit alone" in abort_of(gateway, partial(by_requests, url)).detail
+    with pytest.raises(nemcon.NemconError, match=r"Use service\.transact"):
+        nemcon.transact(lambda _: by_requests(f"{gateway.stock}/c"))
+    gateway.service.atomic(nemcon.outside()(lambda: by_requests(f"{gateway.url}/API/d")))
+    assert sold() == ["d"]
 
 
 @pytest.mark.parametrize("address", ["stock:3000", "http://me:secret@a", "http://a?secret", "ws://a", "http://*.a", 1])

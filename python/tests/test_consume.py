@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from typing import Any
+from urllib.error import HTTPError
 from urllib.request import Request
 
 import pytest
@@ -127,8 +128,12 @@ def test_an_outage_is_no_attempt(sync_api: Alchemy, topic: Topic, monkeypatch: p
     def proxy(request: dict[str, Any], start: Any) -> list[bytes]:
         body = request["wsgi.input"].read(int(request.get("CONTENT_LENGTH", 0))) or None
         url = os.environ["NEMCON_URL"] + request["RAW_URI"]
-        answer = urlopen(Request(url, body, {"Content-Type": "application/json"})).read()
-        start("200 OK", [])
+        try:
+            response = urlopen(Request(url, body, {"Content-Type": "application/json"}))
+        except HTTPError as refusal:
+            response = refusal
+        answer = response.read()
+        start(f"{response.status} Passed on", [])
         return [b"" if is_lost(url.rpartition("/")[2] if body else "GET") else answer]
 
     def connect() -> Any:

@@ -3,15 +3,20 @@
 import asyncio
 import threading
 from collections.abc import AsyncIterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any
+from urllib.error import HTTPError
+from urllib.request import Request
 
 import pytest
+from conftest import started
 from django import db, http, urls
 from django.core.asgi import get_asgi_application
 from django.core.signals import request_finished
+from django.core.wsgi import get_wsgi_application
 from django.db import models, transaction
-from stacks import Django, Regret, alias, sold, urlpatterns
+from django.test import override_settings
+from stacks import Django, Regret, admin, alias, sell, serve_asgi, serve_wsgi, sold, urlopen, urlpatterns
 
 import nemcon
 import nemcon.django
@@ -161,3 +166,47 @@ def test_a_queryset_that_join_returns_has_seen_its_writes() -> None:
     ids = nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: list(nemcon.django.join(ticket, work))))
     db.connection.close()
     assert (ids, sold()) == (["a"], ["a"])
+
+
+class Line(models.Model):  # type: ignore[misc]
+    place = models.IntegerField(primary_key=True)
+    sale = models.TextField(null=True)
+
+    class Meta:
+        app_label, db_table = "stock", "sale_line"
+
+
+@pytest.mark.parametrize("way", ["older", "older in bulk", "loaded", "refreshed"])
+def test_a_run_that_has_saved_an_older_object_is_not_repeated(way: str) -> None:
+    site = started("wsgi")
+    site.configure()
+    admin.execute(f"{sell('a')}; {sell('aa')}; INSERT INTO sale_line VALUES (NULL, 1)")
+    conflicts = ["DO $$ BEGIN RAISE serialization_failure; END $$"]
+    older = Line.objects.get()
+
+    def work() -> None:
+        line = Line.objects.get() if way == "loaded" else older
+        if way == "refreshed":
+            line.refresh_from_db()
+        line.sale = (line.sale or "") + "a"
+        Line.objects.bulk_update([line], ["sale"]) if way == "older in bulk" else line.save()
+        if conflicts:
+            site.auto(conflicts.pop())
+
+    is_older = way.startswith("older")
+    with pytest.raises(nemcon.TransactionAborted, match="object of Line") if is_older else nullcontext():
+        site.atomic(work)
+    with admin.transaction():
+        admin.execute("LOCK sale_line")
+        saved = admin.execute("SELECT sale FROM sale_line").fetchone()
+    assert (saved, sold()) == ((None if is_older else "a",), ["a", "aa"])
+
+
+@pytest.mark.parametrize("application", [get_wsgi_application, get_asgi_application])
+def test_a_probe_is_answered_before_other_middleware_refuses_it(application: Any) -> None:
+    usual = ["django.middleware.security.SecurityMiddleware", "django.middleware.csrf.CsrfViewMiddleware"]
+    with override_settings(MIDDLEWARE=["nemcon.django.Middleware", *usual], SECURE_SSL_REDIRECT=True):
+        url = (serve_wsgi if application is get_wsgi_application else serve_asgi)(application())
+    with pytest.raises(HTTPError) as refusal:
+        urlopen(Request(f"{url}/no-such-route", method="HEAD", headers={"Nemcon-Ticket": "probe"}))
+    assert refusal.value.headers["Nemcon-Failure"].startswith("TICKET_REFUSED")

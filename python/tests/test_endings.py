@@ -37,7 +37,7 @@ from stacks import (
 )
 
 import nemcon
-from nemcon._core.response import response_of
+from nemcon._core.response import has_graphql_errors, response_of
 from nemcon._core.warnings import warn
 from nemcon.sqlalchemy import enlist
 
@@ -98,14 +98,12 @@ def test_join_raises_after_set_rollback_only(sync_api: Alchemy) -> None:
         nemcon.transact(lambda tx: tx.on("stock").invite(call))
 
 
-def test_graphql_errors_are_warned_of_or_rolled_back(stack: Stack, caplog: pytest.LogCaptureFixture) -> None:
+def test_rollback_if_sees_the_whole_body(stack: Stack) -> None:
     def handler(result: object) -> object:
         stack.auto(sell("a"))
         return result
 
-    assert (stack.order(partial(handler, FAILED))[0], sold()) == (200, ["a"])
-    assert "rollback_if=nemcon.has_graphql_errors" in caplog.text
-    stack.configure(rollback_if=nemcon.has_graphql_errors)
+    stack.configure(rollback_if=has_graphql_errors)
     for result in (FAILED, iter(json.dumps(FAILED).partition("rr"))):
         assert (stack.order(partial(handler, result)), sold()) == ((200, json.dumps(FAILED)), [])
     stack.keeps_meaning(partial(handler, {"data": FAILED}), ["a"])
@@ -114,9 +112,9 @@ def test_graphql_errors_are_warned_of_or_rolled_back(stack: Stack, caplog: pytes
 
 
 def test_what_counts_as_graphql_errors() -> None:
-    assert nemcon.has_graphql_errors(response_of(200, gzip.compress(json.dumps([1, FAILED]).encode())))
+    assert has_graphql_errors(response_of(200, gzip.compress(json.dumps([1, FAILED]).encode())))
     for body in [b"", b'\xff"errors"', b'{"errors": []}', b'{"errors": 1}', b'{"errors": ["message", {}]}']:
-        assert not nemcon.has_graphql_errors(response_of(200, body))
+        assert not has_graphql_errors(response_of(200, body))
 
 
 def test_a_made_up_ticket_reveals_nothing_and_logs_no_error(stack: Stack, caplog: pytest.LogCaptureFixture) -> None:
@@ -138,7 +136,7 @@ def test_a_caller_learns_why_its_ticket_was_refused(sync_api: Alchemy) -> None:
         nemcon.transact(lambda tx: tx.on("orders").fetch(sync_api.request(lambda: None)))
 
 
-def test_a_write_in_transact_that_does_not_join_is_named(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_write_in_transact_that_does_not_join_is_refused(sync_api: Alchemy) -> None:
     def as_advised(tx: nemcon.Transaction) -> Any:
         sync_api.auto("TABLE sale")
         with nemcon.outside():
@@ -147,15 +145,11 @@ def test_a_write_in_transact_that_does_not_join_is_named(sync_api: Alchemy, capl
         return nemcon.bind(sync_api.auto)
 
     nemcon.transact(as_advised)(sell("c"))
-    assert "NEMCON_" not in caplog.text
-    nemcon.transact(lambda _: sync_api.auto(sell("d")))
-    assert "NEMCON_CLIENT_TRANSACT: A write" in caplog.text
-    nemcon.transact(lambda _: nemcon.after_decision(str))
-    assert "NEMCON_CLIENT_TRANSACT: after_decision" in caplog.text
-    sync_api.configure(strict=True)
+    with pytest.raises(nemcon.NemconError, match="after_decision can't wait"):
+        nemcon.transact(lambda _: nemcon.after_decision(str))
     with nemcon.outside(), pytest.raises(nemcon.NemconError, match=r"service\.join"):
         nemcon.transact(lambda _: sync_api.auto(sell("e")))
-    assert sold() == [*"abcd"]
+    assert sold() == [*"abc"]
 
 
 def test_lazy_results_join(sync_api: Alchemy) -> None:

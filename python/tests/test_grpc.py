@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from queue import Queue
 from types import SimpleNamespace
 from typing import Any
@@ -16,10 +17,11 @@ import sqlalchemy
 from grpc import StatusCode
 from grpclib.client import Channel, UnaryUnaryMethod
 from sqlalchemy.util import greenlet_spawn
-from stacks import NEVER_S, Alchemy, Django, Regret, sell, sold, url_for
+from stacks import NEVER_S, Alchemy, Django, Regret, sell, serve_wsgi, sold, url_for, urlopen
 
 import nemcon
 from nemcon._calls.services import named_services
+from nemcon._core.proof import drop_proofs
 from nemcon.grpc import AioInterceptor, Interceptor
 from nemcon.sqlalchemy import enlist
 
@@ -52,11 +54,12 @@ class Shop:
         self.caller = enlist(self.engine, participant="stock", services={f"grpc://{self.address}/shop.Shop": "stock"})
 
     def _refusal(self) -> Any:
-        def refuse(request: bytes, context: Any) -> bytes:
+        def refuse(_: object, context: Any) -> bytes:
             context.set_code(self.refusals.pop())
-            return request
+            return b""
 
-        return grpc.unary_unary_rpc_method_handler(refuse) if self.refusals else None
+        # A probe has no message.
+        return grpc.stream_unary_rpc_method_handler(refuse) if self.refusals else None
 
     def _start(self, server: Any, handle: Any) -> Any:
         methods = {
@@ -88,14 +91,18 @@ class Shop:
             self.steps.pop(0)(context)
         return request
 
-    def call(self, style: str, text: bytes) -> Any:
+    def call(self, style: str, text: bytes, **headers: str) -> Any:
+        metadata = [(name.replace("_", "-"), value) for name, value in headers.items()]
+
         async def call_async() -> Any:
             async with grpc.aio.insecure_channel(self.address, DIRECT) as channel:
-                return await channel.unary_unary(SELL)(text)
+                return await channel.unary_unary(SELL)(text, metadata=metadata)
 
         if style == "aio":
             return asyncio.run(call_async())
-        return self.sell.future(text).result() if style == "future" else self.sell.with_call(text, NEVER_S)[0]
+        if style == "future":
+            return self.sell.future(text, metadata=metadata).result()
+        return self.sell(text, NEVER_S, metadata)
 
 
 @pytest.fixture(scope="module", params=["threads", "aio"])
@@ -153,16 +160,38 @@ def test_grpclib_is_refused_unless_it_is_invited(shop: Shop) -> None:
 
 
 @pytest.mark.parametrize("style", ["blocking", "future", "aio"])
-def test_only_the_same_message_makes_up_for_a_refused_call(shop: Shop, style: str) -> None:
-    def work(second: bytes) -> None:
-        shop.refusals = [StatusCode.RESOURCE_EXHAUSTED]
-        code_of(lambda: shop.call(style, b"a"))
-        shop.call(style, second)
+def test_a_failing_code_aborts_unless_it_is_accepted(shop: Shop, style: str) -> None:
+    def work(**headers: str) -> Any:
+        shop.steps = [lambda context: context.abort(StatusCode.ALREADY_EXISTS, "no")]
+        return code_of(lambda: shop.call(style, b"a", **headers))
 
-    with pytest.raises(nemcon.TransactionAborted):
-        shop.caller.atomic(lambda: work(b"b"))
-    shop.caller.atomic(lambda: work(b"a"))
-    assert sold() == ["a"]
+    with pytest.raises(nemcon.NemconError, match=r"Sell answered ALREADY_EXISTS.*Nemcon-Accept: 409"):
+        shop.caller.atomic(work)
+    assert sold() == []
+    assert (shop.caller.atomic(lambda: work(nemcon_accept="409")), sold()) == (StatusCode.ALREADY_EXISTS, ["a"])
+
+
+@pytest.mark.parametrize("style", ["blocking", "future", "aio"])
+def test_a_server_proves_that_it_joins_before_it_gets_a_message(shop: Shop, style: str) -> None:
+    drop_proofs()
+    shop.refusals = [StatusCode.OK]
+    with pytest.raises(nemcon.TransactionAborted, match="did not prove"):
+        shop.caller.atomic(lambda: shop.call(style, b"a"))
+    assert (shop.caller.atomic(lambda: shop.call(style, b"b")), sold()) == (b"b", ["b"])
+
+
+@pytest.mark.parametrize("style", ["blocking", "future", "aio"])
+def test_a_callee_that_has_called_elsewhere_is_not_run_again(shop: Shop, style: str) -> None:
+    def work() -> None:
+        shop.steps = [lambda _: urlopen(elsewhere, b"charge").close()]
+        shop.call(style, b"a")
+        with shop.engine.begin() as connection:
+            connection.exec_driver_sql("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
+
+    elsewhere = serve_wsgi(lambda _, start: start("200 OK", []) and [])
+    with pytest.raises(nemcon.TransactionAborted, match=f"CONFLICT.*POST {elsewhere}"):
+        shop.caller.atomic(work)
+    assert sold() == []
 
 
 def test_only_the_codes_of_a_4xx_prepare(shop: Shop) -> None:
@@ -254,10 +283,11 @@ def test_a_retry_policy_commits_once(shop: Shop, shared: list[str]) -> None:
     with grpc.insecure_channel(shop.address, [*DIRECT, ("grpc.service_config", config)]) as channel:
         assert (shop.caller.transact(lambda _: channel.unary_unary(SELL)(b"a"), shared=shared), sold()) == (b"a", ["a"])
         shop.steps = [lambda context: context.abort(StatusCode.ABORTED, "prepared")]
-        code = shop.caller.transact(lambda _: code_of(lambda: channel.unary_unary(SELL)(b"b")), shared=shared)
+        accepting = partial(channel.unary_unary(SELL), b"b", metadata=[("nemcon-accept", "409")])
+        code = shop.caller.transact(lambda _: code_of(accepting), shared=shared)
         assert (code, sold()) == (StatusCode.ABORTED, ["b"])
 
 
-def test_a_call_to_another_service_at_a_named_port_gives_a_warning(shop: Shop, caplog: Any) -> None:
-    shop.caller.atomic(lambda: code_of(lambda: shop.channel.unary_unary("/my.shop.Shop/Sell")(b"a")))
-    assert f"NEMCON_UNNAMED_ORIGIN: A call to grpc://{shop.address}/my.shop.Shop carries no" in caplog.text
+def test_a_call_to_another_service_at_a_named_port_is_refused(shop: Shop) -> None:
+    with pytest.raises(nemcon.NemconError, match=r"my\.shop\.Shop/Sell would commit alone"):
+        shop.caller.atomic(lambda: shop.channel.unary_unary("/my.shop.Shop/Sell")(b"a"))

@@ -18,11 +18,9 @@ from urllib.request import Request
 import fastapi
 import flask
 import pytest
-import yaml
 from conftest import each
 from django import http, urls
 from stacks import NEVER_S, Alchemy, Handler, Stack, sell, serve_wsgi, sold, urlopen, urlpatterns
-from test_sql import ROOT
 from topics import Topic
 
 import nemcon
@@ -183,13 +181,19 @@ def test_a_value_of_a_later_version_is_not_replayed(sync_api: Alchemy, kind: str
     assert (caller.post(selling(sync_api, 200)).status, sold()) == (500, [])
 
 
-def test_a_key_replaces_no_ticket(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_key_replaces_no_ticket(sync_api: Alchemy) -> None:
     caller = Caller(sync_api, required=True)
     handler = selling(sync_api, 200, 200)
     assert caller.post(handler).body.startswith(b"TICKET_REFUSED")
+
+    def order(tx: nemcon.Transaction) -> int:
+        return tx.on("stock").invite(lambda ticket: caller.post(handler, **tx.headers(ticket))).status
+
+    with pytest.raises(nemcon.TransactionAborted):
+        nemcon.transact(order)
     for _ in range(2):
-        nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: caller.post(handler, nemcon_ticket=ticket)))
-    assert (sold(), "NEMCON_KEY_IGNORED" in caplog.text) == (["0", "1"], True)
+        nemcon.transact(order, key=str(uuid.uuid4()), key_at="stock")
+    assert sold() == ["0", "1"]
 
 
 def test_no_success_is_reported_after_a_caught_error_of_atomic(any_stack: Stack) -> None:
@@ -241,25 +245,31 @@ def test_a_request_is_keyed_only_with_both_header_and_option(sync_api: Alchemy) 
     assert caller.post(nemcon.transaction_id)[:3] == (200, False, b"null")
 
 
-@pytest.mark.parametrize("case", yaml.safe_load((ROOT / "test/contract/refusals.yaml").read_text()), ids=str)
-def test_a_refusal_with_an_effect_is_stored(sync_api: Alchemy, topic: Topic, case: Any) -> None:
-    def handler() -> Any:
-        with sync_api.engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
-            for step in case["steps"]:
-                if step == "SEND":
-                    topic.send(1)
-                elif step == "CALL":
-                    sync_api.call(lambda: None)
-                else:
-                    with suppress(Exception):
-                        connection.exec_driver_sql(step.replace("ROWS", "sale").replace("WRITE", "sell"))
-        return case["status"]
+@pytest.mark.parametrize("status", [408, 409, 425, 429])
+def test_a_status_that_a_client_repeats_rolls_back(sync_api: Alchemy, status: int) -> None:
+    caller = Caller(sync_api)
+    handler = selling(sync_api, status, 201)
+    assert ([caller.post(handler)[:2] for _ in range(2)], sold()) == ([(status, False), (201, False)], ["1"])
+
+
+def test_a_refusal_after_a_call_aborts_whatever_the_client_accepts(sync_api: Alchemy) -> None:
+    def reserve_and_refuse() -> int:
+        sync_api.call(lambda: sync_api.auto(sell("reserved")))
+        return 402
+
+    caller = Caller(sync_api, independent_calls=True)
+    with mock.patch.dict(named_services):
+        name_services({sync_api.url: "stock"})
+        assert (caller.post(reserve_and_refuse, nemcon_accept="402").status, sold()) == (402, [])
+
+
+def test_a_refusal_that_has_sent_a_message_is_stored(sync_api: Alchemy, topic: Topic) -> None:
+    def refuse() -> int:
+        topic.send("locked out")
+        return 403
 
     caller = Caller(sync_api)
-    with mock.patch.dict(named_services):
-        name_services({sync_api.url: "stock"}, strict=False)
-        replies = [caller.post(handler)[:2] for _ in range(2)]
-    assert replies == [(case["status"], False), (case["status"], case["stored"])]
+    assert ([caller.post(refuse)[:2] for _ in range(2)], topic.news()) == ([(403, False), (403, True)], ["locked out"])
 
 
 def test_a_chosen_request_without_a_key_runs_once_as_a_whole(interface: Stack, topic: Topic) -> None:

@@ -230,17 +230,18 @@ def test_a_read_beside_a_lock_or_after_an_outside_lock_needs_a_new_snapshot() ->
 
     stack.aborts(partial(beside, "TABLE account FOR UPDATE"), 'isolation="read committed"')
     stack.aborts(partial(after, nemcon.after_decision), 'isolation="read committed"')
-    stack.keeps_meaning(partial(beside, sell("a")), ["a"])
+    stack.aborts(partial(beside, sell("a")), "an INSERT that may serve as a lock")
     stack.keeps_meaning(partial(after, nemcon.after_commit), [])
     stack.configure(isolation="repeatable read")
     stack.aborts(partial(after, nemcon.after_decision), "call it after the last read")
     stack.keeps_meaning(as_advised, [])
+    stack.keeps_meaning(partial(beside, sell("a")), ["a"])
 
 
-def test_a_row_that_may_serve_as_a_lock_is_warned_of(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_row_that_may_serve_as_a_lock_is_not_followed_by_an_old_snapshot() -> None:
     stack = Alchemy("psycopg", isolation_level="REPEATABLE READ")
 
-    def warns(read: str) -> bool:
+    def aborts(read: str) -> bool:
         def handler() -> None:
             with stack.transaction() as run:
                 run(sell("a"))
@@ -249,15 +250,16 @@ def test_a_row_that_may_serve_as_a_lock_is_warned_of(caplog: pytest.LogCaptureFi
                 run("INSERT INTO sale_line VALUES ('a')")
                 run(read)
 
-        assert (stack.order(handler)[0], sold()) == (200, ["a"])
-        return "NEMCON_OLD_SNAPSHOT" in caplog.text
+        status, failure = stack.order(handler)
+        assert (status, sold(), "isolation=" in failure) in [(200, ["a"], False), (500, [], True)]
+        return status == 500
 
     for level in ("read committed", "repeatable read"):
         stack.configure(isolation=level)
-        assert not warns("TABLE account")
+        assert not aborts("TABLE account")
     stack.configure()
-    assert not warns(COUNT)
-    assert warns("TABLE account")
+    assert not aborts(COUNT)
+    assert aborts("TABLE account")
 
 
 def test_another_engine_is_judged_by_its_database_and_its_views(alchemy: Alchemy) -> None:

@@ -756,7 +756,7 @@ def test_no_hook_runs_if_the_outcome_is_no_longer_known(flask_app: Stack, caplog
 
     nemcon.transact(lambda tx: tx.on("market").invite(call), timeout_s=NEVER_S)
     asyncio.run(flask_app.service.drain())
-    assert (seen, "NEMCON_DECISION_UNKNOWN" in caplog.text) == (["aborted"], True)
+    assert (seen, "NEMCON_DECISION_UNKNOWN" in caplog.text) == (["unknown"], True)
 
 
 @pytest.mark.parametrize("commits", [True, False])

@@ -98,18 +98,27 @@ def test_a_transaction_that_owns_an_effect_must_end(sync_api: Alchemy, topic: To
             assert sync_api.order(partial(handler, begin, lambda: None))[0] == 200
 
 
-def test_closing_drops_a_message_only_together_with_writes(
-    sync_api: Alchemy, topic: Topic, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_close_that_would_drop_a_message_by_mistake_aborts(sync_api: Alchemy, topic: Topic) -> None:
+    def handler() -> None:
+        with sync_api.engine.connect() as connection:
+            run_on(connection, "SELECT sell('b')")
+            topic.send("b")
+
+    sync_api.aborts(handler, "closed after a query")
+    assert topic.news() == []
+
+
+def test_closing_drops_a_message_only_together_with_writes(sync_api: Alchemy, topic: Topic) -> None:
     def handler() -> None:
         with Session(sync_api.engine) as session:
             session.add(sale := Sale(id="a"))
             session.commit()
             topic.send(sale.id)
         for sql in ("SELECT 1", "SELECT sell('b')"):
-            with sync_api.engine.connect() as connection:
+            with suppress(Regret), sync_api.engine.connect() as connection:
                 run_on(connection, sql)
                 topic.send(sql)
+                raise Regret
         with Session(create_engine("sqlite://")) as other:
             other.execute(text("SELECT 1"))
             topic.send("beside another database")
@@ -124,7 +133,6 @@ def test_closing_drops_a_message_only_together_with_writes(
 
     assert sync_api.order(handler)[0] == 200
     assert (topic.news(), sold()) == (["a", "SELECT 1", "beside another database", "beside its changes"], ["a"])
-    assert "closed with uncommitted changes" in caplog.text
 
 
 def test_a_message_belongs_to_the_transaction_of_its_thread(stack: Stack, topic: Topic) -> None:

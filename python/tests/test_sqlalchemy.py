@@ -87,8 +87,9 @@ def test_a_cancelled_statement_aborts_and_frees_the_connection(driver: str) -> N
         try:
             await enlist(engine, wait_s=NEVER_S).join_async(ticket, work)
         finally:
-            async with engine.begin() as connection:
-                await connection.execute(text(sell("next")))
+            with nemcon.outside():
+                async with engine.begin() as connection:
+                    await connection.execute(text(sell("next")))
             await engine.dispose()
 
     with pytest.raises(nemcon.TransactionAborted) as aborted:

@@ -2,13 +2,14 @@
 
 from pkgutil import extend_path as _extend_path
 
-from ._core.client import Branch, Result, Transaction, join, transact
+from ._core.client import Branch, Result, Transaction, join
 from ._core.context import Outcome, after_decision, bind, outside, set_rollback_only, transaction_id
 from ._core.idempotency import AtomicRequests, Idempotency
 from ._core.messages import Message, send
-from ._core.response import Response, has_graphql_errors
+from ._core.response import Response
 from ._effects.hooks import after_commit, on_abort
 from ._errors import NemconError, OutcomeUnknown, TransactionAborted
+from ._transactions.explicit import transact
 
 # Code that is generated from the protocol buffers is `nemcon.v1`, and lies in a folder of the application.
 __path__ = _extend_path(__path__, __name__)
@@ -28,7 +29,6 @@ __all__ = [
     "after_commit",
     "after_decision",
     "bind",
-    "has_graphql_errors",
     "join",
     "on_abort",
     "outside",

@@ -9,6 +9,9 @@ from http import HTTPStatus
 TICKET_HEADER = "Nemcon-Ticket"
 FAILURE_HEADER = "Nemcon-Failure"
 ROLLBACK_HEADER = "Nemcon-Rollback"
+ONCE_HEADER = "Nemcon-Once"
+# A service proves that it joins by refusing this ticket.
+PROBE_TICKET = "probe"
 # These reasons say nothing about the work, although `transact` does not retry them.
 PASSING = (
     *("TIMEOUT", "DEADLINE_EXCEEDED", "CANCELLED", "PRESUMED", "OVERLOADED", "LOCK_HELD"),
@@ -73,9 +76,19 @@ def is_shared(ticket: str) -> bool:
     return ticket.endswith("S")
 
 
+def is_of_stub(ticket: str) -> bool:
+    """Nobody has to join with the ticket of a test cluster's stub, so its service needs no probe."""
+    return ticket.endswith("T")
+
+
+def printable(text: str) -> str:
+    """Makes a text fit for a header."""
+    return re.sub(r"[^ -~]", "?", text[:300]).strip()
+
+
 def failure_response(failure: NemconError) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:
     status = HTTPStatus.BAD_REQUEST if isinstance(failure, UnknownTicket) else HTTPStatus.INTERNAL_SERVER_ERROR
-    text = re.sub(r"[^ -~]", "?", f"{failure.reason} {failure.detail}")[:300].strip()
+    text = printable(f"{failure.reason} {failure.detail}")
     headers = [(FAILURE_HEADER, text), ("Content-Type", "text/plain"), ("Content-Length", str(len(text)))]
     return status, headers, text.encode()
 

@@ -23,6 +23,7 @@ from django.http import HttpResponse, RawPostDataException
 
 from ._adapters import django_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
+from ._adapters.django_objects import watch_objects
 from ._adapters.django_sessions import SessionKeeper
 from ._adapters.django_state import carried_state, note_plain_settings, plain_settings
 from ._adapters.service import BlockingService
@@ -34,7 +35,7 @@ from ._core.source import Borrowed, Options, PoolSettings, Redirect, Source
 from ._core.threads import follow_threads
 from ._effects.hooks import Follower, Hook, follower_finders
 from ._effects.pending_work import follow_response
-from ._errors import MYSQL_DRIVERS, NemconError, database_failure, failure_response
+from ._errors import MYSQL_DRIVERS, NemconError, database_failure
 from ._requests import middleware as _middleware
 from ._requests.keyed_middleware import incomplete, user_of
 from ._requests.keyed_request import (
@@ -49,6 +50,7 @@ from ._requests.keyed_request import (
 )
 from ._requests.rendered_exceptions import noting
 from ._routes.sqlite_driver import why_too_old
+from ._scope.caller import Caller
 from ._scope.dbapi import StandIn
 from ._scope.loan import Loan
 from ._scope.scope import Scope, current_scope
@@ -102,7 +104,7 @@ class Middleware:
 
     def __call__(self, request: Any) -> Any:
         ticket = request.META.get("HTTP_NEMCON_TICKET")
-        refusal = _middleware.refusal_without_ticket(request.method, ticket, request.META.get("HTTP_NEMCON_CONTEXT"))
+        refusal = _middleware.early_refusal(self._source, request.method, _middleware.meta_header(request.META))
         if refusal is not None:
             return sync_to_async(_response_of)(refusal) if self._is_async else _response_of(refusal)
         has_key = is_keyed(self._source, request.method, request.META.get("HTTP_IDEMPOTENCY_KEY"), ticket)
@@ -112,8 +114,7 @@ class Middleware:
             if (response := self._own(request, has_key)) is not None:
                 return response
         if not _middleware.is_plain(self._source, ticket):
-            is_proxied = "HTTP_NEMCON_CONTEXT" in request.META
-            scope = Scope(self._source, request.META.get("HTTP_NEMCON_CALL", ""), is_proxied=is_proxied)
+            scope = Scope(self._source, Caller.of(_middleware.meta_header(request.META)))
             return (self._joined_async if self._is_async else self._joined)(scope, request, ticket)
         if self._is_async:
             return self._plain_async(request)
@@ -151,12 +152,12 @@ class Middleware:
                     response, body = self._whole_response(scope, request)
                 finally:
                     _send_finished(scope, request)
-            for name, value in scope.rollback_headers(response.status_code):
+            for name, value in scope.response_headers(response.status_code):
                 response[name] = value
         except Exception:
             if scope.failure is None:
                 raise
-            response = _response_of(Answer(*failure_response(scope.failure)))
+            response = _response_of(_middleware.failure_answer(scope, scope.failure))
         if url and sessions is not None and sessions.has_changed:
             follow_response(url, context, functools.partial(_settle_apart, sessions, response.status_code))
         response.close = functools.partial(_close_response, response.close)
@@ -165,7 +166,7 @@ class Middleware:
     def _whole_response(self, scope: Scope, request: Any) -> tuple[Any, bytes]:
         response = (async_to_sync(self._get_response) if self._is_async else self._get_response)(request)
         # Django REST framework renders exceptions within the view.
-        scope.has_rendered_exception |= getattr(response, "exception", None) is True
+        scope.hides_failure |= getattr(response, "exception", None) is True
         return response, _read_stream(scope, response) if response.streaming else response.content
 
     async def _own_async(self, request: Any, has_key: bool) -> Any:
@@ -504,7 +505,7 @@ def _joined_class(backend: Any) -> Any:
 def _enlisted() -> _AliasSource:
     private.check()
     source = _AliasSource(**getattr(settings, "NEMCON", {}))
-    name_services(source.options.services, source.options.strict)
+    name_services(source.options.services)
     handler = type(connections)
     ordinary = handler.__getitem__
 
@@ -534,6 +535,7 @@ def _enlisted() -> _AliasSource:
     for connection in connections.all(initialized_only=True):
         watch(connection)
     follow_threads()
+    watch_objects()
     _mute_second_finished()
     return source
 

@@ -13,9 +13,9 @@ from ._adapters.service import BlockingService
 from ._calls.grpc_status import PUSHBACK_TRAILER, REPEAT_TRAILER, http_status_of
 from ._core.context import without_ticket
 from ._core.lazy import finished
-from ._errors import FAILURE_HEADER, TICKET_HEADER, NemconError, failure_response
-from ._gate.progress import CALL_HEADER
+from ._errors import FAILURE_HEADER, PROBE_TICKET, TICKET_HEADER, NemconError, UnknownTicket, failure_response
 from ._requests.middleware import is_plain
+from ._scope.caller import Caller
 from ._scope.scope import Scope
 
 __all__ = ["AioInterceptor", "Interceptor"]
@@ -74,7 +74,13 @@ class _HeldContext:
         self._trailers = tuple(trailing_metadata or ())
         self._context.set_trailing_metadata(self._trailers)
 
-    def forbid_retry(self) -> None:
+    def end(self, scope: Scope) -> None:
+        if added := _trailers_of(scope):
+            self.set_trailing_metadata([*self._trailers, *added])
+        if scope.is_prepared:
+            self._forbid_retry()
+
+    def _forbid_retry(self) -> None:
         """Prepared work has used its ticket up, so a retry with that ticket could only abort the transaction."""
         if self.held_code != grpc.StatusCode.OK:
             kept = [each for each in self._trailers if each[0] != PUSHBACK_TRAILER]
@@ -102,6 +108,9 @@ class _ServedCall:
 
     def handler(self) -> Any:
         given = self._handler
+        if self._ticket == PROBE_TICKET:
+            # A probe has no message, for which a unary handler would wait.
+            return grpc.stream_unary_rpc_method_handler(self._refuse_probe)
         joins = not is_plain(self._source, self._ticket) and not (
             self._ticket is None and self._path.startswith(PROBES)
         )
@@ -121,6 +130,9 @@ class _ServedCall:
         with without_ticket():
             return await self._handler.unary_unary(request, context)
 
+    def _refuse_probe(self, requests: Any, context: Any) -> None:
+        self._abort(context, UnknownTicket("TICKET_REFUSED", "This is no ticket."))
+
     def _refuse_stream(self, requests: Any, context: Any) -> None:
         detail = f"{self._path} is a stream, and only unary calls can join a transaction."
         self._abort(context, NemconError("INVALID_REQUEST", detail))
@@ -137,9 +149,8 @@ class _ServedCall:
         except Exception:
             if scope.failure is None:
                 raise
-            return self._abort(context, scope.failure)
-        if scope.is_prepared:
-            held.forbid_retry()
+            return self._abort(context, scope.failure, *_trailers_of(scope))
+        held.end(scope)
         return self._reply if held.abort_details is None else context.abort(held.held_code, held.abort_details)
 
     async def _joined_async(self, request: Any, context: Any) -> Any:
@@ -155,26 +166,29 @@ class _ServedCall:
         except Exception:
             if scope.failure is None:
                 raise
-            return await self._abort(context, scope.failure)
-        if scope.is_prepared:
-            held.forbid_retry()
+            return await self._abort(context, scope.failure, *_trailers_of(scope))
+        held.end(scope)
         return self._reply if held.abort_details is None else await context.abort(held.held_code, held.abort_details)
 
     def _new_scope(self) -> Scope:
-        return Scope(self._source, self._metadata.get(CALL_HEADER.lower(), ""))
+        return Scope(self._source, Caller.of(self._metadata.get))
 
     def _prepares(self, scope: Scope, held: _HeldContext) -> bool:
         body = b"" if self._source.options.rollback_if is None else _body_of(self._reply)
         return scope.accepts(http_status_of(held.held_code), body)
 
-    def _abort(self, context: Any, failure: NemconError) -> Any:
+    def _abort(self, context: Any, failure: NemconError, *more: tuple[str, str]) -> Any:
         status, _, text = failure_response(failure)
-        trailers = [(FAILURE_HEADER.lower(), text.decode())]
+        trailers = [(FAILURE_HEADER.lower(), text.decode()), *more]
         if failure.reason == "TICKET_REFUSED" and "grpc-previous-rpc-attempts" in self._metadata:
             trailers.append((REPEAT_TRAILER, "1"))
         context.set_trailing_metadata(tuple(trailers))
         code = grpc.StatusCode.INVALID_ARGUMENT if status == HTTPStatus.BAD_REQUEST else grpc.StatusCode.INTERNAL
         return context.abort(code, text.decode())
+
+
+def _trailers_of(scope: Scope) -> list[tuple[str, str]]:
+    return [(name.lower(), value) for name, value in scope.response_headers(500)]
 
 
 def _body_of(reply: Any) -> bytes:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import math
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -15,7 +15,7 @@ from sqlalchemy import Connection, Engine, NullPool, QueuePool, SingletonThreadP
 from ._adapters import sqlalchemy_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
 from ._adapters.service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
-from ._adapters.sqlalchemy_after_commit import defer_after_commit
+from ._adapters.sqlalchemy_after_commit import check_after_commit
 from ._adapters.sqlalchemy_objects import watch_objects
 from ._adapters.sqlalchemy_plain import (
     follow_plain_transactions,
@@ -35,7 +35,7 @@ from ._core.lazy import evaluated_async
 from ._core.messages import Message
 from ._core.patch import method_of
 from ._core.response import Response
-from ._core.source import Borrowed, Isolation, Options, PoolSettings, Redirect, Source
+from ._core.source import Borrowed, Isolation, Options, PoolSettings, Redirect, Services, Source
 from ._core.threads import follow_threads
 from ._errors import NemconError
 from ._requests import middleware as _middleware
@@ -82,7 +82,7 @@ def enlist(
     participant: str | None = None,
     url: str | None = None,
     idempotency: Idempotency | None = None,
-    services: Mapping[str, str] | None = None,
+    services: Services | None = None,
     atomic_requests: AtomicRequests | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
@@ -104,14 +104,14 @@ def enlist(
     )
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)
-    name_services(services, strict)
+    name_services(services)
     source = source_of(engine.dialect) or _EngineSource(engine, options)
     if source.options != options:
         raise NemconError("INVALID_REQUEST", "This engine is already enlisted with other options.")
     follow_threads()
     follow_transactions()
     follow_plain_transactions()
-    defer_after_commit()
+    check_after_commit()
     watch_objects()
     _watch_all_engines()
     if (why := _why_cannot_join(engine)) is not None:

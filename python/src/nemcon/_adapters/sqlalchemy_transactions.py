@@ -112,7 +112,7 @@ def _on_add(session: Session, _: object) -> None:
         note_plain(transaction)
     if claimant is not None:
         claimant.note_use()
-        claimant.has_changes = True
+        claimant.has_changes = claimant.has_changed_objects = True
 
 
 def _on_session_commit(session: Session) -> None:
@@ -136,4 +136,5 @@ def _on_session_end(session: Session, transaction: SessionTransaction) -> None:
 def _note_unflushed(session: Session) -> None:
     """A session that closes forgets its objects before it ends its transaction."""
     if (claimant := _claimants.get(session)) and claimant.effects:
-        claimant.has_changes |= has_unflushed(session)
+        claimant.has_changed_objects |= has_unflushed(session)
+        claimant.has_changes |= claimant.has_changed_objects

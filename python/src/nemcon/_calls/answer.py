@@ -1,9 +1,9 @@
 """How a call has ended, for HTTP and gRPC alike."""
 
-import re
+from collections.abc import Mapping
 from dataclasses import dataclass
 
-from .._errors import is_unavailable
+from .._errors import FAILURE_HEADER, ONCE_HEADER, ROLLBACK_HEADER, is_unavailable, printable
 
 OF_OUTAGE = ("RESOURCE_FAILED", "COORDINATOR_UNREACHABLE", "PARTICIPANT_UNREACHABLE")
 
@@ -18,6 +18,10 @@ class Answer:
     summary: str = ""
     # Whether the client has already tried the call again, with the same ticket.
     was_repeated: bool = False
+    # Whether the callee has reported a failure that the status does not show.
+    hides_failure: bool = False
+    # The header Nemcon-Once.
+    once: str = ""
 
     @property
     def reason(self) -> str:
@@ -32,13 +36,22 @@ class Answer:
         return self.status in (502, 503) or self.reason in OF_OUTAGE or self.was_repeated
 
     @property
-    def may_be_from_gateway(self) -> bool:
-        """A gateway answers with these statuses before the service gets the call, and clients then try again."""
+    def invites_repeat(self) -> bool:
+        """Clients try again after these statuses, with a new token or after a pause."""
         return self.status in (401, 408, 429)
 
     def __str__(self) -> str:
         summary = self.summary or f"answered {self.status}"
-        return f"{summary}: {re.sub(r'[^ -~]', '?', self.failure[:300])}" if self.failure else f"{summary}."
+        return f"{summary}: {printable(self.failure)}" if self.failure else f"{summary}."
+
+
+def http_answer(status: int, headers: Mapping[str, str]) -> Answer:
+    return Answer(
+        status,
+        headers.get(FAILURE_HEADER, ""),
+        hides_failure=headers.get(ROLLBACK_HEADER) == "after-call",
+        once=headers.get(ONCE_HEADER, ""),
+    )
 
 
 def no_answer(error: BaseException) -> Answer:

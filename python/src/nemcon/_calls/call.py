@@ -7,63 +7,89 @@ import asyncio
 import math
 import time
 from collections.abc import Awaitable, Callable, Iterable
-from contextlib import suppress
+from dataclasses import replace
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
 from .._core.admission import running
 from .._core.bridge import in_own_thread
 from .._core.client import Branch
+from .._core.proof import OF_BODY, Proof, unproven
+from .._core.statuses import ACCEPT_HEADER, counted_status, is_failure
 from .._effects.outbox import TIMEOUT_S
-from .._errors import TICKET_HEADER, NemconError, TransactionAborted
+from .._errors import PROBE_TICKET, TICKET_HEADER, NemconError, TransactionAborted, is_of_stub
 from .._gate.progress import CALL_HEADER
-from .._scope.call_content import Content
-from .._scope.calls import RefusedCall
 from .._scope.scope import Scope
 from .answer import Answer, no_answer
+from .plain_call import Headers, PlainCall
 
 T = TypeVar("T")
 # A timeout of 0 would make a socket non-blocking.
 SHORTEST_S = 0.001
-UNKNOWN_REPEAT = "the next call may not be its repeat: its headers differ, or its body can't be compared"
 
 
-class Call:
-    def __init__(self, scope: Scope, participant: str, name: str, content: Content) -> None:
+class NamedService(NamedTuple):
+    participant: str
+    # It is None for a service that is trusted to join.
+    proof: Proof | None
+
+
+class Call(PlainCall):
+    def __init__(
+        self, scope: Scope, service: NamedService, name: str, may_write: bool, accepted: frozenset[int]
+    ) -> None:
         """`name` is the same for a call and its repeats."""
+        super().__init__(scope)
         self._scope = scope
-        self._participant = participant
+        self._participant, self._proof = service
         self._name = name
-        self._content = content
+        self._may_write = may_write
+        self._accepted = accepted
         # These stay empty for a call that begins after its request has ended.
         self._branch: Branch | None = None
         self._ticket = ""
         self._deadline = math.inf
+        self._is_probing = False
 
-    def run(self, send: Callable[[], T], answer_of: Callable[[T], Answer]) -> T:
-        response = self.start(send)
-        self.finish(answer_of(response))
-        return response
-
-    def start(self, send: Callable[[], T]) -> T:
-        """Takes a ticket, and calls `send`. If it returns, `finish` must follow."""
-        if self._enter():
-            self._take_ticket()
-        else:
+    def start(self, send: Callable[[], T], probe: Callable[[], T], answer_of: Callable[[T], Answer]) -> T:
+        if not self._enter():
             self._await_commit()
+            return send()
+        self._take_ticket()
         try:
+            if self._proof is not None:
+                self._proof.await_turn(self._deadline)
+            if self._proof is not None and not self._proof.is_valid:
+                with self._proof.probing():
+                    self._is_probing = True
+                    response = probe()
+                    answer = answer_of(response)
+                    self._note_probe(answer)
+                if self._is_probing:
+                    return self._unproven(response, answer)
             return send()
         except BaseException as error:
             self.finish(no_answer(error))
             raise
 
-    async def run_async(self, send: Callable[[], Awaitable[tuple[T, Answer]]]) -> T:
+    async def run_async(
+        self, send: Callable[[], Awaitable[tuple[T, Answer]]], probe: Callable[[], Awaitable[tuple[T, Answer]]]
+    ) -> T:
         if not self._enter():
             await self._await_commit_async()
             return (await send())[0]
         try:
             await in_own_thread(self._take_ticket)
+            if self._proof is not None:
+                await self._proof.await_turn_async(self._deadline)
+            if self._proof is not None and not self._proof.is_valid:
+                with self._proof.probing():
+                    self._is_probing = True
+                    response, answer = await probe()
+                    self._note_probe(answer)
+                if self._is_probing:
+                    return await asyncio.shield(in_own_thread(partial(self._unproven, response, answer)))
             response, answer = await send()
         except asyncio.CancelledError:
             self._fail(NemconError("NOT_ACTIVE", f"{self._name} was cancelled, and its callee may have done its work."))
@@ -79,11 +105,47 @@ class Call:
 
     def finish(self, answer: Answer) -> None:
         calls = self._scope.calls
-        if self._branch is not None and answer.aborts:
+        super().finish(answer)
+        if self._branch is None or self not in calls.under_way:
+            pass
+        elif self._is_probing:
+            # The call was not sent, so a probe without an answer is an outage, whatever its cause.
+            self._fail(self._abort(self._branch, replace(answer, status=503)))
+        elif answer.aborts:
             self._fail(self._abort(self._branch, answer))
-        elif answer.may_be_from_gateway:
-            calls.refused.append(RefusedCall(self._name, self._content, self._ticket, answer.status))
+        else:
+            self._judge(answer)
         calls.under_way.discard(self)
+
+    def _judge(self, answer: Answer) -> None:
+        calls = self._scope.calls
+        status = counted_status(answer.status, answer.hides_failure)
+        if not is_failure(status, self._accepted):
+            return
+        if answer.invites_repeat:
+            calls.deferrals[self._name] = status
+        if self._may_write and calls.refusal is None:
+            said = str(answer) if status == answer.status else f"answered {answer.status} for a failure."
+            remedy = f"To go on after that, send the header {ACCEPT_HEADER}: {status} with the call."
+            calls.refusal = NemconError("NOT_ACTIVE", f"{self._name[:150]} {said} {remedy}")
+
+    def _note_probe(self, answer: Answer) -> None:
+        if self._proof is not None and answer.reason == "TICKET_REFUSED":
+            self._proof.renew()
+            self._is_probing = False
+
+    def _unproven(self, response: T, answer: Answer) -> T:
+        """The application gets the probe's response if that may make its client renew a token, or try again."""
+        assert self._branch is not None
+        if answer.is_outage or answer.status == 504:
+            self.finish(answer)
+            return response
+        summary = unproven(answer.summary or f"answered {answer.status}", '"probe": False in services')
+        failure = self._abort(self._branch, Answer(answer.status, summary=summary))
+        self._fail(failure)
+        if answer.invites_repeat:
+            return response
+        raise failure
 
     def refuse(self, why: str) -> None:
         """For a client that can't carry a ticket. It returns only if the request has ended and committed."""
@@ -107,12 +169,15 @@ class Call:
             self.refuse(why)
         return asyncio.ensure_future(send_after_commit())
 
-    def headers(self, given: Iterable[tuple[Any, Any]]) -> list[tuple[Any, Any]]:
-        """The application's headers, with this call's ticket in place of a forwarded one."""
+    def headers(self, given: Iterable[tuple[Any, Any]]) -> Headers:
+        """The application's headers, with this call's ticket, or that of its probe, in place of a forwarded one."""
         names = (TICKET_HEADER.lower(), CALL_HEADER.lower())
-        kept = [(name, value) for name, value in given if name.lower() not in (*names, *map(str.encode, names))]
+        dropped = (*names, *OF_BODY) if self._is_probing else names
+        kept = [(name, value) for name, value in given if name.lower() not in (*dropped, *map(str.encode, dropped))]
         if self._branch is None:
             return kept
+        if self._is_probing:
+            return [*kept, (names[0], PROBE_TICKET)]
         return [*kept, *zip(names, (self._ticket, self._scope.progress.next_call()), strict=True)]
 
     def timeout(self, given: Any) -> Any:
@@ -127,14 +192,14 @@ class Call:
         scope = self._scope
         if outage := scope.calls.outages.get(self._name):
             outage._was_repeated = True
+            outage.retryable |= outage.reason == "NOT_JOINED"
         scope.check()
         return scope.is_open and scope.calls.add(self)
 
     def _take_ticket(self) -> None:
         scope = self._scope
         scope.may_have_invited = True
-        repeated = scope.calls.take_refused(self._name, self._content, "same")
-        similar = None if repeated else scope.calls.take_refused(self._name, self._content, "unknown")
+        scope.calls.may_have_written |= self._may_write
         left_s = TIMEOUT_S if math.isinf(scope.progress.deadline) else scope.progress.left_s
         try:
             own = scope.calls.own
@@ -142,10 +207,6 @@ class Call:
                 with scope.outbox.shared_join(None, left_s) as joined:
                     own = joined
             branch = own.transaction.on(self._participant)
-            if repeated is not None:
-                # The coordinator keeps a ticket with which a service has joined.
-                with suppress(NemconError):
-                    own.transaction._api.post("leave", {"unused": True}, {TICKET_HEADER: repeated.ticket})
             self._ticket = branch._new_ticket()
         except BaseException as error:
             self._fail(
@@ -153,9 +214,12 @@ class Call:
             )
             raise
         self._deadline = own.transaction._api.deadline
-        if similar is not None:
-            # Only a new run is right both for a repeat and for another request.
-            answer = Answer(503, summary=f"answered {similar.status}, and {UNKNOWN_REPEAT}", was_repeated=True)
+        if is_of_stub(self._ticket):
+            self._proof = None
+        if status := scope.calls.deferrals.get(self._name):
+            # Only a new run undoes what the first try may have written.
+            summary = f"answered {status}, and was repeated. If that is intended, send {ACCEPT_HEADER}: {status}"
+            answer = Answer(503, summary=summary, was_repeated=True)
             failure = self._abort(branch, answer)
             self._fail(failure)
             raise failure
@@ -181,7 +245,7 @@ class Call:
             return NemconError(_reason_for_caller(ending, answer), ending.detail)
         if transaction._ending is None:
             transaction._ending = ending
-        if answer.is_outage and isinstance(transaction._ending, NemconError):
+        if (answer.is_outage or answer.invites_repeat) and isinstance(transaction._ending, NemconError):
             self._scope.calls.outages[self._name] = transaction._ending
         return ending
 

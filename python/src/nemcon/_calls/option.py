@@ -1,4 +1,4 @@
-"""The option `services`. Without it no client is patched."""
+"""The option `services`, and the patches by which a transaction sees its calls."""
 
 import functools
 import importlib
@@ -6,28 +6,44 @@ from collections.abc import Mapping
 from contextlib import suppress
 from importlib.util import find_spec
 
+from .._core.proof import proof_of
+from .._core.source import Services
 from .._errors import NemconError
 from . import with_httpx
 from .addresses import checked_address
-from .services import NamedService, named_services
+from .call import NamedService
+from .services import named_services
+
+MISTAKE = (
+    'services must be a dictionary such as {"http://stock:3000": "stock"}. '
+    'In place of a participant it takes {"participant": "stock", "probe": False}.'
+)
 
 
-def name_services(services: Mapping[str, str] | None, strict: bool) -> None:
-    if services is None:
-        return
-    if not isinstance(services, Mapping) or not all(
-        isinstance(each, str) and each for each in (*services, *services.values())
-    ):
-        raise NemconError("INVALID_REQUEST", 'services must be a dictionary such as {"http://stock:3000": "stock"}.')
-    named = {checked_address(address): NamedService(participant, strict) for address, participant in services.items()}
-    if named:
-        for package in ("urllib", "urllib3", "httpx", "httpx2", "aiohttp", "grpc"):
-            _intercept(package)
-        for package in ("pycurl", "tornado", "grpclib"):
-            # A client that can't be imported, such as pycurl without its libcurl, makes no calls.
-            with suppress(ImportError):
-                _intercept(package)
+def name_services(services: Services | None) -> None:
+    given = {} if services is None else services
+    if not isinstance(given, Mapping) or not all(isinstance(each, str) for each in given):
+        raise NemconError("INVALID_REQUEST", MISTAKE)
+    named = {checked_address(address): _named_service(address, entry) for address, entry in given.items()}
+    watch_clients()
     named_services.update(named)
+
+
+def _named_service(address: str, entry: object) -> NamedService:
+    fields = {"probe": True, **entry} if isinstance(entry, Mapping) else {"participant": entry, "probe": True}
+    participant, probes = fields.pop("participant", None), fields.pop("probe")
+    if fields or not (isinstance(participant, str) and participant and isinstance(probes, bool)):
+        raise NemconError("INVALID_REQUEST", MISTAKE)
+    return NamedService(participant, proof_of(address) if probes else None)
+
+
+@functools.cache
+def watch_clients() -> None:
+    """Also without named services, since a run that has sent a POST elsewhere must not be repeated."""
+    for package in ("urllib", "urllib3", "httpx", "httpx2", "aiohttp", "grpc", "pycurl", "tornado", "grpclib"):
+        # A client that can't be imported, such as pycurl without its libcurl, makes no calls.
+        with suppress(ImportError):
+            _intercept(package)
 
 
 @functools.cache

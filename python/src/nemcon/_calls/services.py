@@ -1,79 +1,100 @@
-"""Decides whether an outgoing call needs a ticket."""
+"""Decides what a transaction does about an outgoing call."""
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import Any
 
 from .._core.admission import running
-from .._core.context import ClientAttempt, place
-from .._core.warnings import warn
+from .._core.context import Run, current_run
+from .._core.statuses import ACCEPT_HEADER, accepted_statuses, may_write
 from .._errors import TICKET_HEADER, NemconError
-from .._scope.call_content import UNREAD, Content
 from .._scope.scope import Scope
-from .addresses import Address, address_of
-from .call import Call
+from .addresses import LOOPBACK, Address, address_of
+from .call import Call, NamedService
+from .plain_call import PlainCall
 
 CLIENT_TRANSACT = (
-    "A call to a named service within nemcon.transact carries no ticket, and commits by itself. "
+    "{} would commit by itself, since nemcon.transact gives a call no ticket. "
     "Use service.transact, pass a ticket with invite, or make the call in nemcon.outside()."
 )
-
-
-class NamedService(NamedTuple):
-    participant: str
-    strict: bool
-
+UNNAMED = (
+    "{} would commit alone, since the option services names only {}. "
+    "Name its address as it is spelled here, or make the call in nemcon.outside()."
+)
 
 # One table serves all engines: a call must not depend on which of them has the request.
 named_services: dict[Address, NamedService] = {}
 
 
 def is_in_transaction() -> bool:
-    here = place.get()
-    return isinstance(here, Scope) or (isinstance(here, ClientAttempt) and not here.is_over)
+    return current_run() is not None
 
 
-def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]], body: object = UNREAD) -> Call | None:
-    """Returns None if the request is to be sent as it is."""
-    called = address_of(url) if is_in_transaction() else None
-    service = called and _service_at(called)
-    if service is None:
+def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> PlainCall | None:
+    """Returns a `Call` if the request needs a ticket, and None if it has no part in a transaction. Raises a refusal."""
+    run = current_run()
+    called = None if run is None else address_of(url)
+    if run is None or called is None:
         return None
-    here = place.get()
-    scope = here if isinstance(here, Scope) else None
-    texts = [(text_of(name).lower(), text_of(value)) for name, value in headers]
-    if any(_is_invited(value, scope) for name, value in texts if name == TICKET_HEADER.lower()):
-        return None
-    if scope is not None:
-        return Call(scope, service.participant, f"{method} {called}".strip(), Content(url, texts, body))
-    if service.strict:
-        raise NemconError("INVALID_REQUEST", f"strict: {CLIENT_TRANSACT}")
-    warn("NEMCON_CLIENT_TRANSACT", CLIENT_TRANSACT)
+    scope = run if isinstance(run, Scope) else None
+    given = _by_name(headers)
+    name = f"{method} {called}".strip()
+    writes = may_write(method)
+    if _is_invited(given.get(TICKET_HEADER.lower()), scope):
+        if scope is not None:
+            scope.calls.may_have_written |= writes
+        return PlainCall(run)
+    service = _service_at(called)
+    if service is not None and scope is not None:
+        return Call(scope, service, name, writes, _checked_accept(scope, given))
+    if scope is not None and called.host in LOOPBACK and called.port in scope.call_ports:
+        return PlainCall(run)
+    if writes:
+        if service is not None:
+            raise _refusal(run, CLIENT_TRANSACT.format(name))
+        similar = [str(address) for address in named_services if address.resembles(called)]
+        if similar and (scope is None or scope.is_open):
+            raise _refusal(run, UNNAMED.format(name, ", ".join(similar)))
+        # A path may hold a secret, as that of a webhook does.
+        run.note_lasting(f"{method} {called._replace(path='/')}".strip())
     return None
+
+
+def refusable_call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call | None:
+    """For a client that can't carry a ticket."""
+    call = call_to(method, url, headers)
+    return call if isinstance(call, Call) else None
 
 
 def text_of(value: object) -> str:
     return value.decode("latin-1") if isinstance(value, bytes) else str(value)
 
 
-def _is_invited(ticket: str, scope: Scope | None) -> bool:
+def _by_name(headers: Iterable[tuple[Any, Any]]) -> dict[str, str]:
+    values: dict[str, list[str]] = {}
+    for name, value in headers:
+        values.setdefault(text_of(name).lower(), []).append(text_of(value))
+    return {name: ",".join(each) for name, each in values.items()}
+
+
+def _checked_accept(scope: Scope, headers: dict[str, str]) -> frozenset[int]:
+    try:
+        return accepted_statuses(headers.get(ACCEPT_HEADER.lower()))
+    except NemconError as refusal:
+        raise scope.fail(refusal) from None
+
+
+def _refusal(run: Run, detail: str) -> NemconError:
+    return run.refuse(detail) if isinstance(run, Scope) else NemconError("INVALID_REQUEST", detail)
+
+
+def _is_invited(ticket: str | None, scope: Scope | None) -> bool:
     """Whether the ticket was taken for this call, and is not just the forwarded one of the request."""
-    if scope is None:
-        return True
+    if ticket is None or scope is None:
+        return ticket is not None
     transaction = ticket.partition("~")[0]
     return ticket != scope.outbox.ticket and (transaction == scope.transaction_id or transaction in running)
 
 
 def _service_at(called: Address) -> NamedService | None:
-    addresses = list(named_services)
-    if matches := [address for address in addresses if address.covers(called)]:
-        return named_services[max(matches, key=lambda address: len(address.path))]
-    if similar := [address for address in addresses if address.resembles(called)]:
-        # Further segments may hold ids, each of which would give a warning of its own.
-        depth = min(address.path.count("/") for address in similar)
-        spelled = called._replace(path="/".join(called.path[:-1].split("/")[:depth]) + "/")
-        named = ", ".join(map(str, similar))
-        warn(
-            "NEMCON_UNNAMED_ORIGIN",
-            f"A call to {spelled} carries no ticket, and commits alone. The option services names {named}.",
-        )
-    return None
+    matches = [address for address in list(named_services) if address.covers(called)]
+    return named_services[max(matches, key=lambda address: len(address.path))] if matches else None

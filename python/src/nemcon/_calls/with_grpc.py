@@ -10,13 +10,13 @@ import grpc
 from grpc import _channel
 from grpc.aio import _channel as _aio_channel
 
-from .._core.context import bind, within
+from .._core.context import bind, within, without_context
 from .._core.patch import require_members
-from .._errors import FAILURE_HEADER
-from .._scope.call_content import UNREAD
+from .._errors import FAILURE_HEADER, ONCE_HEADER
 from .answer import Answer
 from .call import Call
 from .grpc_status import REPEAT_TRAILER, http_status_of
+from .plain_call import PlainCall
 from .services import call_to, is_in_transaction
 
 TESTED = "1.86"
@@ -28,7 +28,9 @@ DROPPED = re.compile(r"Socket closed|Stream removed|recvmsg")
 
 def intercept() -> None:
     require_members("grpcio", TESTED, {"_channel._UnaryUnaryMultiCallable._target": _channel})
-    _patch(_channel._UnaryUnaryMultiCallable, "__call__", _blocking)
+    # Only `with_call` gives the trailers of a call that succeeds.
+    with_call = _channel._UnaryUnaryMultiCallable.with_call
+    _patch(_channel._UnaryUnaryMultiCallable, "__call__", lambda *given: _blocking(*given)[0], with_call)
     _patch(_channel._UnaryUnaryMultiCallable, "with_call", _blocking)
     _patch(_channel._UnaryUnaryMultiCallable, "future", _future)
     for kind in (*STREAMS, "SingleThreadedUnaryStream"):
@@ -40,7 +42,7 @@ def intercept() -> None:
         _patch(getattr(_aio_channel, f"{kind}MultiCallable"), "__call__", _stream)
 
 
-def _patch(methods: Any, name: str, in_transaction: Callable[..., Any]) -> None:
+def _patch(methods: Any, name: str, in_transaction: Callable[..., Any], instead: Any = None) -> None:
     plain = getattr(methods, name)
 
     @functools.wraps(plain)
@@ -50,8 +52,7 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any]) -> None:
         options.update(
             zip(("timeout", "metadata", "credentials", "wait_for_ready", "compression"), args[1:], strict=False)
         )
-        request = args[0] if args else options.get("request")
-        return in_transaction(method, request, options, lambda own, given: plain(own, *args[:1], **given))
+        return in_transaction(method, options, lambda own, given: (instead or plain)(own, *args[:1], **given))
 
     setattr(methods, name, patched)
 
@@ -59,7 +60,7 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any]) -> None:
 Invoke = Callable[[Any, dict[str, Any]], Any]
 
 
-def _call_of(method: Any, metadata: Any, body: object = UNREAD) -> Call | None:
+def _call_of(method: Any, metadata: Any) -> PlainCall | None:
     """A target is `host:port`, which may follow `dns:` or `dns://server/`, or `ipv4:` with a list of addresses."""
     if hasattr(method, "_target"):
         target = method._target
@@ -67,25 +68,27 @@ def _call_of(method: Any, metadata: Any, body: object = UNREAD) -> Call | None:
         require_members("grpcio", TESTED, {"MultiCallable._channel.target": method})
         target = method._channel.target
     for address in re.sub(r"^(\w+://[^/]*/|(dns|ipv4|ipv6):)", "", target.decode()).split(","):
-        if call := call_to("", f"grpc://{address}{method._method.decode()}", metadata or (), body):
+        if call := call_to("", f"grpc://{address}{method._method.decode()}", metadata or ()):
             return call
     return None
 
 
-def _unary_call_of(method: Any, metadata: Any, request: Any) -> Call | None:
-    """Only a call to a named service pays for serializing its message twice."""
-    call = _call_of(method, metadata)
-    if call is None:
-        return None
-    try:
-        body = method._request_serializer(request) if method._request_serializer else request
-    except Exception:
-        # grpcio reports a message that can't be serialized in its own way.
-        return call
-    return _call_of(method, metadata, body)
+def _as_stream(method: Any, kind: Any) -> Any:
+    """A probe opens the call and sends no message, so that no handler of a unary method can run."""
+    stream = object.__new__(kind)
+    for name in (*getattr(method, "__dict__", ()), *getattr(method, "__slots__", ())):
+        if hasattr(method, name):
+            setattr(stream, name, getattr(method, name))
+    return stream
 
 
-def _with_ticket(call: Call, options: dict[str, Any]) -> dict[str, Any]:
+def _probe(method: Any, call: PlainCall, options: dict[str, Any]) -> Any:
+    given = {name: value for name, value in _with_ticket(call, options).items() if name != "request"}
+    with within(None):
+        return _as_stream(method, _channel._StreamUnaryMultiCallable).future(iter(()), **given)
+
+
+def _with_ticket(call: PlainCall, options: dict[str, Any]) -> dict[str, Any]:
     return {
         **options,
         "metadata": call.headers(options.get("metadata") or ()),
@@ -102,6 +105,7 @@ def _answer(code: Any, details: str | None, trailers: Any) -> Answer:
         by_name.get(FAILURE_HEADER.lower(), ""),
         f"answered {code.name}",
         REPEAT_TRAILER in by_name,
+        once=by_name.get(ONCE_HEADER.lower(), ""),
     )
 
 
@@ -109,8 +113,8 @@ def _answer_of(ended: Any) -> Answer:
     return _answer(ended.code(), ended.details(), ended.trailing_metadata())
 
 
-def _blocking(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
-    call = _unary_call_of(method, options.get("metadata"), request)
+def _blocking(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    call = _call_of(method, options.get("metadata"))
     if call is None:
         return invoke(method, options)
 
@@ -120,21 +124,24 @@ def _blocking(method: Any, request: Any, options: dict[str, Any], invoke: Invoke
         except grpc.RpcError as error:
             return error
 
-    result = call.run(send, lambda ended: _answer_of(ended) if isinstance(ended, grpc.RpcError) else Answer(200))
+    def answer_of(ended: Any) -> Answer:
+        return _answer_of(ended if isinstance(ended, grpc.RpcError) else ended[1])
+
+    result = call.run(send, lambda: _probe(method, call, options), answer_of)
     if isinstance(result, grpc.RpcError):
         raise result
     return result
 
 
-def _future(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
-    call = _unary_call_of(method, options.get("metadata"), request)
+def _future(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    call = _call_of(method, options.get("metadata"))
 
     def send() -> Any:
         # A thread that the channel starts now goes on to run the callbacks of other requests.
         with within(None):
             return invoke(method, options if call is None else _with_ticket(call, options))
 
-    future = send() if call is None else call.start(send)
+    future = send() if call is None else call.start(send, lambda: _probe(method, call, options), _answer_of)
     add = future.add_done_callback
     if call is not None:
         add(lambda ended: call.finish(_answer_of(ended)))
@@ -142,13 +149,13 @@ def _future(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) 
     return future
 
 
-def _stream(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
-    if call := _call_of(method, options.get("metadata")):
+def _stream(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+    if isinstance(call := _call_of(method, options.get("metadata")), Call):
         call.refuse(STREAM)
     return invoke(method, options)
 
 
-def _unary_async(method: Any, request: Any, options: dict[str, Any], invoke: Invoke) -> Any:
+def _unary_async(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     if _call_of(method, options.get("metadata")) is None:
         return invoke(method, options)
     # As the last interceptor it gives a ticket to each try of an interceptor that retries.
@@ -162,7 +169,7 @@ class _TicketInterceptor:
         self._method = method
 
     async def intercept_unary_unary(self, continuation: Any, details: Any, request: Any) -> Any:
-        call = _unary_call_of(self._method, details.metadata, request)
+        call = _call_of(self._method, details.metadata)
         if call is None:
             return await continuation(details, request)
 
@@ -171,11 +178,23 @@ class _TicketInterceptor:
             own = grpc.aio.ClientCallDetails(
                 details.method, call.timeout(details.timeout), metadata, details.credentials, details.wait_for_ready
             )
-            sent = await continuation(own, request)
-            try:
-                return sent, _answer(await sent.code(), await sent.details(), await sent.trailing_metadata())
-            except BaseException:
-                sent.cancel()
-                raise
+            return await _ended(await continuation(own, request))
 
-        return await call.run_async(send)
+        async def probe() -> tuple[Any, Answer]:
+            stream = _as_stream(self._method, _aio_channel.StreamUnaryMultiCallable)
+            stream._interceptors = None
+            options = {
+                name: getattr(details, name) for name in ("timeout", "metadata", "credentials", "wait_for_ready")
+            }
+            with without_context():
+                return await _ended(stream(iter(()), **_with_ticket(call, options)))
+
+        return await call.run_async(send, probe)
+
+
+async def _ended(sent: Any) -> tuple[Any, Answer]:
+    try:
+        return sent, _answer(await sent.code(), await sent.details(), await sent.trailing_metadata())
+    except BaseException:
+        sent.cancel()
+        raise

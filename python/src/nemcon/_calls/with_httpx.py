@@ -4,10 +4,8 @@ import copy
 import functools
 from typing import Any
 
-from .._errors import FAILURE_HEADER
-from .._scope.call_content import UNREAD
-from .answer import Answer
-from .call import Call
+from .answer import Answer, http_answer
+from .plain_call import PlainCall
 from .services import call_to
 
 
@@ -21,10 +19,15 @@ def _intercept_sync(httpx: Any) -> None:
 
     @functools.wraps(plain)
     def handle(transport: Any, request: Any) -> Any:
-        call = _call_of(httpx, request)
+        call = _call_of(request)
         if call is None:
             return plain(transport, request)
-        return call.run(lambda: plain(transport, _with_ticket(request, call)), _answer_of)
+
+        def probe() -> Any:
+            response = plain(transport, _with_ticket(request, call, httpx.ByteStream(b"")))
+            return _read(httpx, response, response.read())
+
+        return call.run(lambda: plain(transport, _with_ticket(request, call)), probe, _answer_of)
 
     httpx.HTTPTransport.handle_request = handle
 
@@ -34,7 +37,7 @@ def _intercept_async(httpx: Any) -> None:
 
     @functools.wraps(plain)
     async def handle(transport: Any, request: Any) -> Any:
-        call = _call_of(httpx, request)
+        call = _call_of(request)
         if call is None:
             return await plain(transport, request)
 
@@ -42,20 +45,30 @@ def _intercept_async(httpx: Any) -> None:
             response = await plain(transport, _with_ticket(request, call))
             return response, _answer_of(response)
 
-        return await call.run_async(send)
+        async def probe() -> tuple[Any, Answer]:
+            response = await plain(transport, _with_ticket(request, call, httpx.ByteStream(b"")))
+            return _read(httpx, response, await response.aread()), _answer_of(response)
+
+        return await call.run_async(send, probe)
 
     httpx.AsyncHTTPTransport.handle_async_request = handle
 
 
-def _call_of(httpx: Any, request: Any) -> Call | None:
-    body = b"".join(request.stream) if isinstance(request.stream, httpx.ByteStream) else UNREAD
-    return call_to(request.method, str(request.url), request.headers.raw, body)
+def _call_of(request: Any) -> PlainCall | None:
+    return call_to(request.method, str(request.url), request.headers.raw)
 
 
-def _with_ticket(request: Any, call: Call) -> Any:
+def _read(httpx: Any, response: Any, body: bytes) -> Any:
+    """A response that has been read has freed its connection, but a client takes only one that it can read itself."""
+    return httpx.Response(
+        response.status_code, headers=response.headers, stream=httpx.ByteStream(body), extensions=response.extensions
+    )
+
+
+def _with_ticket(request: Any, call: PlainCall, probe_body: Any = None) -> Any:
     """A redirect copies the headers of the application's request, so that one must not get the ticket."""
     own = copy.copy(request)
-    own.stream = request.stream
+    own.method, own.stream = (request.method, request.stream) if probe_body is None else ("HEAD", probe_body)
     own.headers = type(request.headers)(call.headers(request.headers.raw))
     given = request.extensions.get("timeout", {})
     timeout = {step: call.timeout(given.get(step)) for step in ("pool", "connect", "write", "read")}
@@ -64,4 +77,4 @@ def _with_ticket(request: Any, call: Call) -> Any:
 
 
 def _answer_of(response: Any) -> Answer:
-    return Answer(response.status_code, response.headers.get(FAILURE_HEADER, ""))
+    return http_answer(response.status_code, response.headers)

@@ -9,13 +9,18 @@ from typing import Any
 
 import pycurl
 
-from .services import call_to, is_in_transaction, text_of
+from .services import is_in_transaction, refusable_call_to, text_of
+
+BODY_NAMES = ("POST", "POSTFIELDS", "COPYPOSTFIELDS", "HTTPPOST", "MIMEPOST", "UPLOAD", "PUT")
+BODY_OPTIONS = {getattr(pycurl, name) for name in BODY_NAMES if hasattr(pycurl, name)}
 
 
 class Curl(pycurl.Curl):  # type: ignore[misc]
     # libcurl does not tell which options a handle has. In pycurl, a default in the class would hide a handle's value.
     _nemcon_url: str
     _nemcon_headers: tuple[str, ...]
+    _nemcon_method: str
+    _nemcon_has_body: bool
 
     def setopt(self, option: int, value: Any, *args: Any, **options: Any) -> None:
         super().setopt(option, value, *args, **options)
@@ -33,6 +38,8 @@ class Curl(pycurl.Curl):  # type: ignore[misc]
         super().reset()
         self._note(pycurl.URL, None)
         self._note(pycurl.HTTPHEADER, None)
+        self._note(pycurl.CUSTOMREQUEST, None)
+        self._note(pycurl.HTTPGET, True)
 
     def perform(self) -> None:
         _check_request(self)
@@ -51,6 +58,12 @@ class Curl(pycurl.Curl):  # type: ignore[misc]
             self._nemcon_url = text_of(value) if isinstance(value, str | bytes) else ""
         elif option == pycurl.HTTPHEADER:
             self._nemcon_headers = tuple(map(text_of, value or ()))
+        elif option == pycurl.CUSTOMREQUEST:
+            self._nemcon_method = text_of(value or "")
+        elif option in BODY_OPTIONS and value not in (None, 0):
+            self._nemcon_has_body = True
+        elif option in (pycurl.HTTPGET, pycurl.NOBODY) and value:
+            self._nemcon_has_body = False
 
 
 class CurlMulti(pycurl.CurlMulti):  # type: ignore[misc]
@@ -80,5 +93,6 @@ def _check_request(curl: Curl) -> None:
     url = getattr(curl, "_nemcon_url", "")
     lines = getattr(curl, "_nemcon_headers", ())
     headers = [(name, value.strip()) for name, _, value in (line.partition(":") for line in lines)]
-    if call := call_to("", url if "://" in url else f"http://{url}", headers):
+    method = getattr(curl, "_nemcon_method", "") or ("POST" if getattr(curl, "_nemcon_has_body", False) else "GET")
+    if call := refusable_call_to(method, url if "://" in url else f"http://{url}", headers):
         call.refuse("it was sent by pycurl. Use requests, httpx or urllib, or pass a ticket with invite.")

@@ -8,10 +8,9 @@ from urllib.request import AbstractHTTPHandler
 
 from .._core.client import _opener
 from .._core.context import without_context
-from .._errors import FAILURE_HEADER
 from .addresses import url_of
-from .answer import Answer
-from .services import call_to, is_in_transaction
+from .answer import http_answer
+from .services import call_to, is_in_transaction, refusable_call_to
 
 
 def intercept() -> None:
@@ -28,19 +27,22 @@ def _carry_tickets(handlers: Any) -> None:
             # A gateway may serve the coordinator at the address of a named service.
             with without_context():
                 return plain(handler, http_class, req, **options)
-        call = call_to(req.get_method(), req.full_url, req.header_items(), req.data)
+        call = call_to(req.get_method(), req.full_url, req.header_items())
         if call is None:
             return plain(handler, http_class, req, **options)
 
-        def send() -> Any:
+        def send(is_probe: bool) -> Any:
             # A redirect copies the headers of the application's request, so that one must not get the ticket.
             own = copy.copy(req)
             own.headers = dict(call.headers({**req.headers, **req.unredirected_hdrs}.items()))
             own.unredirected_hdrs = {}
             own.timeout = call.timeout(req.timeout)
-            return plain(handler, http_class, own, **options)
+            if is_probe:
+                own.data, own.get_method = None, lambda: "HEAD"
+            with without_context():
+                return plain(handler, http_class, own, **options)
 
-        return call.run(send, lambda response: Answer(response.status, response.headers.get(FAILURE_HEADER, "")))
+        return call.run(lambda: send(False), lambda: send(True), lambda got: http_answer(got.status, got.headers))
 
     handlers.do_open = do_open
 
@@ -62,11 +64,11 @@ def _check_request(connection: Any) -> None:
     method, path, *_ = first.split(" ")
     scheme = "https" if connection.default_port == HTTPS_PORT else "http"
     url = url_of(scheme, connection._tunnel_host or connection.host, connection._tunnel_port or connection.port, path)
-    if call := call_to(method, url, [line.partition(": ")[::2] for line in lines]):
-        try:
+    try:
+        if call := refusable_call_to(method, url, [line.partition(": ")[::2] for line in lines]):
             call.refuse("it was sent by http.client. Use requests, httpx or urllib, or pass a ticket with invite.")
-        except BaseException:
-            # The connection's next request would send these headers first.
-            connection._buffer.clear()
-            connection.close()
-            raise
+    except BaseException:
+        # The connection's next request would send these headers first.
+        connection._buffer.clear()
+        connection.close()
+        raise

@@ -6,10 +6,10 @@ from typing import Any
 from urllib3 import HTTPConnectionPool
 from urllib3._collections import HTTPHeaderDict
 
+from .._core.context import without_context
 from .._core.patch import require_members
-from .._errors import FAILURE_HEADER
 from .addresses import url_of
-from .answer import Answer
+from .answer import http_answer
 from .services import call_to
 
 
@@ -21,18 +21,28 @@ def intercept() -> None:
     @functools.wraps(plain)
     def make_request(pool: Any, conn: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
         given = options.get("headers") or {}
-        body = args[0] if args else options.get("body")
-        call = call_to(method, url_of(pool.scheme, pool.host, pool.port, url), given.items(), body)
+        call = call_to(method, url_of(pool.scheme, pool.host, pool.port, url), given.items())
         if call is None:
             return plain(pool, conn, method, url, *args, **options)
 
-        def send() -> Any:
+        def send(method: str, *args: Any, **changes: Any) -> Any:
             timeout = options["timeout"].clone()
             timeout.total = call.timeout(timeout.total)
             # Only urllib3's own class holds a name twice, and only a dictionary holds bytes.
             headers = (HTTPHeaderDict if isinstance(given, HTTPHeaderDict) else dict)(call.headers(given.items()))
-            return plain(pool, conn, method, url, *args, **{**options, "headers": headers, "timeout": timeout})
+            with without_context():
+                return plain(
+                    pool, conn, method, url, *args, **{**options, **changes, "headers": headers, "timeout": timeout}
+                )
 
-        return call.run(send, lambda response: Answer(response.status, response.headers.get(FAILURE_HEADER, "")))
+        def probe() -> Any:
+            # The call goes on to use this connection, so the probe's response must not return it to the pool.
+            response = send("HEAD", body=None, chunked=False, response_conn=None, preload_content=True)
+            if http_answer(response.status, response.headers).reason != "TICKET_REFUSED":
+                response._connection = options.get("response_conn")
+                response.release_conn()
+            return response
+
+        return call.run(lambda: send(method, *args), probe, lambda got: http_answer(got.status, got.headers))
 
     pools._make_request = make_request

@@ -6,12 +6,13 @@ import copy
 import json
 import os
 import random
+import re
 import ssl
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from http.client import HTTPException, HTTPResponse, HTTPSConnection
 from io import BytesIO
 from typing import Any, TypeVar, cast
@@ -21,22 +22,27 @@ from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, U
 
 from .._errors import (
     FAILURE_HEADER,
+    ONCE_HEADER,
+    PROBE_TICKET,
     ROLLBACK_HEADER,
     TICKET_HEADER,
     NemconError,
     OutcomeUnknown,
     TransactionAborted,
     checked_ticket,
+    is_of_stub,
     is_shared,
     is_unavailable,
 )
 from .._gate.progress import CALL_HEADER, Progress
 from .admission import Admission, running
-from .context import client_attempt, current_request
+from .context import client_attempt, current_request, current_run
 from .credentials import tls_context, token_headers
 from .lazy import finished
 from .messages import message_operation
+from .proof import OF_BODY, drop_proofs, proof_of, unproven
 from .runs import FailedRuns
+from .statuses import ACCEPT_HEADER, accepted_statuses, counted_status
 from .values import from_json, to_json
 from .warnings import warn
 
@@ -49,6 +55,10 @@ UNANSWERED = ("COORDINATOR_UNREACHABLE", "DEADLINE_EXCEEDED", "INTERNAL")
 REPEATED_ABORTS = ("CONFLICT", "COORDINATOR_RESTARTED", "BRANCH_LOST", "IDLE_TIMEOUT", "PARTICIPANT_UNREACHABLE")
 # How often a transaction runs again for a call that the application has repeated. Each run resets the client's count.
 MOST_RERUNS_FOR_CALLS = 3
+NOT_REPEATED = (
+    "The work does not run again, since no rollback undoes this: {}. Put an effect into after_commit, and a call that "
+    "may be repeated into nemcon.outside(). Load objects within the function."
+)
 SHARED_RERUN = (
     "A transaction runs again, since its calls to {0} depend on each other. "
     'To save the first run, give transact the option shared=["{0}"] (docs/use/calls.md#flows).'
@@ -78,6 +88,10 @@ class Result:
 
 class _AlreadyCommitted(Exception):
     """Another transaction has committed with the same key. The argument is the value that it stored."""
+
+
+class _Unproven(Exception):
+    """A service has not shown that it joins. The argument is for the abort's detail."""
 
 
 class _Api:
@@ -166,6 +180,8 @@ class Transaction:
         self._api = api
         self._ticket = ticket
         self._longest_wait_s = 0.0
+        # What the work has done that no rollback undoes.
+        self._lasting: list[str] = []
         # The option of `transact`, which the holder of a ticket does not know.
         self._shared: Sequence[str] | None = None
         self._headers = {} if ticket is None else {TICKET_HEADER: ticket}
@@ -174,7 +190,7 @@ class Transaction:
         self._progress = Progress(0 if ticket is None else 1, api.deadline)
         request = current_request()
         if request is not None and request.transaction_id == id:
-            self._progress = Progress(request.progress.step, min(request.progress.deadline, api.deadline))
+            self._progress = replace(request.progress, deadline=min(request.progress.deadline, api.deadline))
 
     def on(self, participant: str) -> Branch:
         return Branch(self, participant)
@@ -285,20 +301,43 @@ class Branch:
                 raise
             raise ending from error
 
-    def fetch(self, request: Request) -> bytes:
-        """Sends a request with a ticket, and returns the response's body. Any status but 2xx aborts."""
+    def fetch(self, request: Request, *, probe: bool = True) -> bytes:
+        """
+        Sends a request with a ticket, and returns the body. Any status but 2xx and those of Nemcon-Accept aborts.
+        With `probe`, the service first has to prove that it joins.
+        """
+        accepted = accepted_statuses(request.get_header(ACCEPT_HEADER.capitalize()))
 
         def call(ticket: str) -> bytes:
+            if probe and not is_of_stub(ticket):
+                self._probe(request)
             own = copy.copy(request)
             added = {name.capitalize(): value for name, value in self.transaction.headers(ticket).items()}
             own.unredirected_hdrs = {**request.unredirected_hdrs, **added}
             response, body = self.transaction._api.exchange(own)
-            # The service has rendered an exception as a success, which counts as its 4xx would.
-            if response.status >= 300 or response.headers.get(ROLLBACK_HEADER) == "after-call":
+            if (once := response.headers.get(ONCE_HEADER)) and (run := current_run()):
+                run.note_lasting(once)
+            status = counted_status(response.status, response.headers.get(ROLLBACK_HEADER) == "after-call")
+            if status >= 300 and status not in accepted:
                 raise HTTPError(request.full_url, response.status, response.reason, response.headers, BytesIO(body))
             return body
 
         return self.invite(call)
+
+    def _probe(self, request: Request) -> None:
+        proof = proof_of(f"{request.type}://{request.host} {self.participant}")
+        if proof.is_valid:
+            return
+        headers = {name: value for name, value in request.header_items() if name.lower() not in OF_BODY}
+        head = Request(request.full_url, headers={**headers, TICKET_HEADER: PROBE_TICKET}, method="HEAD")
+        response, _ = self.transaction._api.exchange(head)
+        if response.headers.get(FAILURE_HEADER, "").startswith("TICKET_REFUSED"):
+            proof.renew()
+        elif response.status in (401, 408, 429, 502, 503, 504):
+            # The call would have met the same obstacle.
+            raise HTTPError(request.full_url, response.status, response.reason, response.headers, BytesIO())
+        else:
+            raise _Unproven(f"it {unproven(f'answered {response.status}', 'probe=False')}.")
 
     def _new_ticket(self) -> str:
         ticket = str(self._run({"ticket": {}}).rows[0][0])
@@ -330,6 +369,8 @@ def _by_name(values: Mapping[str, object]) -> dict[str, object]:
 
 def _failure_of(error: BaseException) -> tuple[str, str]:
     """The abort's detail, and the callee's reason. Others read the detail, so it has no message, body or query."""
+    if isinstance(error, _Unproven):
+        return str(error), ""
     if isinstance(error, NemconError):
         return f"it raised {error.reason}.", error.reason
     # The errors of requests and httpx have a response, and that of urllib is one.
@@ -342,26 +383,6 @@ def _failure_of(error: BaseException) -> tuple[str, str]:
     return f"it raised {type(error).__name__}.", ""
 
 
-def transact(
-    work: Callable[[Transaction], T],
-    *,
-    key: str | None = None,
-    key_at: str | None = None,
-    timeout_s: float = 30.0,
-    url: str | None = None,
-    shared: Sequence[str] = (),
-) -> T:
-    """
-    Runs `work` in a transaction, commits, and returns its value. After a conflict or a restart `work` runs again.
-
-    With a used `key`, it returns the first run's value, which must be JSON. The participant `key_at` holds the key: by
-    default the sidecar's. Raises TransactionAborted, OutcomeUnknown, NemconError, or what `work` raises.
-    It waits for room in an enlisted pool before it begins, and raises OVERLOADED if there is none in time.
-    At the participants in `shared`, all calls use one database session from the first run on.
-    """
-    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at, shared)
-
-
 def run_transaction(
     api: _Api,
     admission: Admission,
@@ -369,6 +390,7 @@ def run_transaction(
     key: str | None,
     key_at: str | None,
     shared: Sequence[str],
+    always_repeats: bool = False,
 ) -> T:
     if not isinstance(shared, (list, tuple)):
         raise NemconError("INVALID_REQUEST", 'shared is a list of participants, such as ["stock"].')
@@ -376,14 +398,18 @@ def run_transaction(
         raise NemconError("INVALID_REQUEST", f"An idempotency key is a str, not {type(key).__name__}. Pass str(key).")
     if key is not None and not (key.isascii() and key.isprintable()):
         raise NemconError("INVALID_REQUEST", "An idempotency key consists of printable ASCII characters.")
+    if key is not None and re.search(r"(^|[^A-Za-z0-9])(None|undefined)$", key):
+        raise NemconError("INVALID_REQUEST", "The key ends in None or undefined, so its id is missing. Check the id.")
     key_at = key_at or os.environ.get("NEMCON_PARTICIPANT")
     if key is not None and not key_at:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
     runs = FailedRuns()
     with admission.entered():
         try:
-            return _run_until_decided(api, admission, work, key, key_at, shared, runs)
+            return _run_until_decided(api, admission, work, key, key_at, shared, runs, always_repeats)
         except NemconError as error:
+            if error.reason == "NOT_JOINED":
+                drop_proofs()
             runs.explain(error)
             raise
 
@@ -396,6 +422,7 @@ def _run_until_decided(
     key_at: str | None,
     shared: Sequence[str],
     runs: FailedRuns,
+    always_repeats: bool,
 ) -> T:
     sharing = {"shared": shared} if shared else {}
     headers, home = ({}, {}) if key is None else ({"Idempotency-Key": json.dumps(key)}, {"keyAt": key_at})
@@ -415,6 +442,7 @@ def _run_until_decided(
                 retry.setdefault("since", begun["began"])
             transaction = Transaction(api, begun["transaction"])
             transaction._shared = shared
+            transaction._progress.is_keyed = key is not None
             with admission.run(transaction.id):
                 return _run_once(transaction, work, is_keyed=key is not None)
         except Exception as error:
@@ -425,6 +453,11 @@ def _run_until_decided(
                 return cast(T, ending.args[0])
             runs.note(ending, has_begun=transaction is not None)
             if not isinstance(ending, NemconError) or not (ending.retryable or ending.reason == "KEY_IN_PROGRESS"):
+                raise
+            if transaction is not None and transaction._lasting and not always_repeats:
+                ending.retryable = ending._is_unavailable = False
+                ending.detail = f"{ending.detail.rstrip('.')}. {NOT_REPEATED.format(transaction._lasting[0])}"
+                ending.args = (ending.reason, ending.detail)
                 raise
             if ending.reason == "NOT_JOINED":
                 outages += 1
@@ -439,7 +472,7 @@ def _run_until_decided(
 
 def _run_once(transaction: Transaction, work: Callable[[Transaction], T], is_keyed: bool) -> T:
     try:
-        with client_attempt():
+        with client_attempt(transaction._lasting):
             value = finished(work(transaction))
         transaction._check()
         transaction._api.left_s()

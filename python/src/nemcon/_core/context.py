@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
 import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import ContextVar, copy_context
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar
 
 from .._errors import NemconError
@@ -17,7 +17,9 @@ from .lazy import finished
 from .warnings import warn
 
 T = TypeVar("T")
-Outcome = Literal["committed", "aborted"]
+# The attribute of a function that `outside()` has decorated.
+OUTSIDE_MARK = "nemcon_outside"
+Outcome = Literal["committed", "aborted", "unknown"]
 
 
 class RequestOutbox(Protocol):
@@ -28,7 +30,21 @@ class RequestOutbox(Protocol):
     def shared_join(self, url: str | None, timeout_s: float) -> AbstractContextManager[Any]: ...
 
 
-class JoinedRequest(ABC):
+class Run:
+    """Work that a caller or `transact` repeats after a conflict, unless it has done what no rollback undoes."""
+
+    def __init__(self, around: Run | None) -> None:
+        self.around = around
+        # Each entry names a call or a model. Their number says whether an inner run has added one.
+        self.lasting: list[str] = []
+
+    def note_lasting(self, what: str) -> None:
+        self.lasting.append(what)
+        if self.around is not None:
+            self.around.note_lasting(what)
+
+
+class JoinedRequest(Run, ABC):
     """What the package's public functions need of a scope."""
 
     transaction_id: str
@@ -76,12 +92,15 @@ class JoinedRequest(ABC):
     def after_decision(self, work: Callable[[Outcome], object]) -> None: ...
 
 
-@dataclass
-class ClientAttempt:
+class ClientAttempt(Run):
     """One run of the function of `transact`, in which an enlisted database does not join by itself."""
 
-    around: Place
-    is_over: bool = False
+    def __init__(self, outer: Place) -> None:
+        super().__init__(current_run())
+        self.outer = outer
+        self.is_over = False
+        # The ORM's objects that this run has made or loaded, or None if a repeat does not meet any other.
+        self.own_objects: weakref.WeakSet[Any] | None = weakref.WeakSet()
 
 
 if TYPE_CHECKING:
@@ -102,6 +121,19 @@ def current_request() -> JoinedRequest | None:
     return here if isinstance(here, JoinedRequest) else None
 
 
+def current_run() -> Run | None:
+    here = place.get()
+    return here if isinstance(here, JoinedRequest) or (isinstance(here, ClientAttempt) and not here.is_over) else None
+
+
+def current_attempt() -> ClientAttempt | None:
+    """The run of `transact` around the running code, also from within its scope or a block of `outside()`."""
+    run = current_run() or request_around.get()
+    while run is not None and not isinstance(run, ClientAttempt):
+        run = run.around
+    return run
+
+
 @contextmanager
 def within(here: Place) -> Iterator[None]:
     token = place.set(here)
@@ -111,9 +143,34 @@ def within(here: Place) -> Iterator[None]:
         place.reset(token)
 
 
+class _Outside(AbstractContextManager[None]):
+    def __enter__(self) -> None:
+        self._block = _leaving()
+        self._block.__enter__()
+
+    def __exit__(self, *error: Any) -> None:
+        self._block.__exit__(*error)
+
+    def __call__(self, work: Callable[P, T]) -> Callable[P, T]:
+        @functools.wraps(work)
+        def run(*args: P.args, **kwargs: P.kwargs) -> T:
+            with _leaving():
+                return work(*args, **kwargs)
+
+        vars(run)[OUTSIDE_MARK] = True
+        return run
+
+
+def outside() -> _Outside:
+    """
+    The calls of this block, and the connections that it opens, commit by themselves, whatever the caller decides.
+    They may be repeated after a conflict. As a decorator it covers each call of a plain function.
+    """
+    return _Outside()
+
+
 @contextmanager
-def outside() -> Iterator[None]:
-    """Connections that are opened in this block commit by themselves, whatever the caller decides."""
+def _leaving() -> Iterator[None]:
     request = current_request()
     state = nullcontext() if request is None else request.carried_state()
     token = request_around.set(request or request_around.get())
@@ -163,14 +220,20 @@ def bind(job: Callable[P, T]) -> Callable[P, T]:
 
 
 @contextmanager
-def client_attempt() -> Iterator[None]:
-    """Within a request that has a ticket, statements go on joining that request."""
+def client_attempt(lasting: list[str]) -> Iterator[None]:
+    """
+    Adds to `lasting` what the block has done that no rollback undoes.
+    Within a request that has a ticket, statements go on joining that request.
+    """
     attempt = ClientAttempt(place.get())
+    run = current_request() or attempt
+    earlier = len(run.lasting)
     try:
-        with within(current_request() or attempt):
+        with within(run):
             yield
     finally:
         attempt.is_over = True
+        lasting += run.lasting[earlier:]
 
 
 def after_decision(work: Callable[[Outcome], object]) -> None:
@@ -182,7 +245,7 @@ def after_decision(work: Callable[[Outcome], object]) -> None:
         here.after_decision(work)
         return
     if isinstance(here, ClientAttempt) and not here.is_over:
-        warn("NEMCON_CLIENT_TRANSACT", "after_decision does not wait within nemcon.transact. Call it in service.join.")
+        raise NemconError("INVALID_REQUEST", "after_decision can't wait in nemcon.transact. Use service.transact.")
     run_after_decision(work, "committed")
 
 

@@ -1,4 +1,4 @@
-"""A held response, as the option `rollback_if` sees it."""
+"""A held response, as the option `rollback_if` and the check for GraphQL's errors see it."""
 
 from __future__ import annotations
 

@@ -21,6 +21,8 @@ from .response import Response
 from .sql import LEVELS, Facts
 
 Isolation = Literal["read committed", "repeatable read", "serializable"]
+# By its address: a service's participant, or {"participant": "stock", "probe": False}.
+Services = Mapping[str, str | Mapping[str, str | bool]]
 T = TypeVar("T")
 # Takes a driver's keyword arguments and its name, and returns those for another address.
 Redirect = Callable[[dict[str, Any], str], dict[str, Any]]
@@ -47,7 +49,7 @@ class Options:
     participant: str | None = None
     url: str | None = None
     idempotency: Idempotency | None = None
-    services: Mapping[str, str] | None = None
+    services: Services | None = None
     atomic_requests: AtomicRequests | None = None
 
     def __post_init__(self) -> None:
@@ -62,7 +64,7 @@ class Options:
         if not isinstance(self.atomic_requests, AtomicRequests | None):
             raise NemconError("INVALID_REQUEST", "atomic_requests must be a nemcon.AtomicRequests.")
         if self.rollback_if is not None and not callable(self.rollback_if):
-            raise NemconError("INVALID_REQUEST", "rollback_if must be a function, such as nemcon.has_graphql_errors.")
+            raise NemconError("INVALID_REQUEST", "rollback_if must be a function of the response.")
 
 
 @dataclass(frozen=True)

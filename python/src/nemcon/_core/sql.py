@@ -87,14 +87,6 @@ class Facts:
     # Why it can't run under a ticket.
     refusal: NemconError | None = None
 
-    def may_have_changed(self, rowcount: int | None) -> bool:
-        if not self.verbs:
-            return not self.is_query
-        if not self.tables.writes and self.verbs <= READS:
-            return not all(map(UNCHANGING.fullmatch, self.calls))
-        is_idle = self.counts_changes and rowcount == 0 and self.verbs <= {"update", "delete"}
-        return not (is_idle or self.verbs <= {"set", "reset", "lock", "savepoint", "release", "rollback"})
-
     def refuse(self, what: str) -> None:
         self.refusal = NemconError("INVALID_REQUEST", f"{what} can't run in a request with a ticket.")
 

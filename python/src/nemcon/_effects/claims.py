@@ -8,20 +8,20 @@ settles the claims. Those of transactions that the sender's own thread or task h
 from __future__ import annotations
 
 import asyncio
+import sys
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
 
-from .._core.warnings import warn
 from .._errors import NemconError
 from .._gate.waiting import is_on_event_loop
 
 Ending = Literal["committed", "rolled back", "closed"]
 
 DROPPED_BY_CLOSE = (
-    "A session or connection was closed with uncommitted changes or row locks, so its messages and after_commit hooks "
-    "are dropped. Commit it, or call rollback() if that is intended."
+    "A session or connection was closed after a query that has locked or written rows, and it is unclear whether its "
+    "messages and hooks are to be dropped. Commit it, or call rollback() if that is intended."
 )
 UNCLEAR = (
     "A local transaction has rolled back, and it is unclear whether a message or a hook belongs to it. "
@@ -47,9 +47,12 @@ class Claimant:
         self.users = {_thread_or_task()}
         self.effects: list[Effect] = []
         self.ending: Ending | None = None
+        # A block that an exception leaves is meant to be undone, although it only closes its session.
+        self.is_ended_by_error = False
         # Whether closing it loses changes, and whether it has sent a statement that is no query.
         self.has_changes = False
         self.may_have_written = False
+        self.has_changed_objects = False
         self.has_unflushed: Callable[[], bool] = lambda: False
         # Whether the application has begun it, as opposed to SQLAlchemy for a read.
         self.is_explicit = False
@@ -77,7 +80,9 @@ class Claimant:
         del self._savepoints[at:]
 
     def end(self, ending: Ending) -> None:
-        self.ending = self.ending or ending
+        if self.ending is None:
+            self.ending = ending
+            self.is_ended_by_error = sys.exc_info()[1] is not None
 
     def follow_connection(self) -> None:
         """A session on another's connection may be flushed and forgotten, as SQLAlchemy-Continuum does with its own."""
@@ -96,6 +101,13 @@ class Claimant:
         """SQLAlchemy begins a transaction for every read, so closing one that has changed nothing is no rollback."""
         has_lost_changes = self.has_changes and self.ending != "committed"
         return self.has_rolled_back(effect) or has_lost_changes
+
+    @property
+    def is_clearly_undone(self) -> bool:
+        """A query that has only locked rows leaves nothing that a message could belong to."""
+        return self.ending != "committed" and (
+            self.may_have_written or self.has_changed_objects or self.is_ended_by_error
+        )
 
     def has_rolled_back(self, effect: Effect) -> bool:
         return effect in self._undone or self.ending == "rolled back"
@@ -160,6 +172,6 @@ def _is_rolled_back(effect: Effect) -> bool:
     if len(answers) != 1:
         raise NemconError("INVALID_REQUEST", UNCLEAR)
     is_undone = answers.pop()
-    if is_undone and not any(each.has_rolled_back(effect) for each in claimants):
-        warn("NEMCON_ROLLED_BACK", DROPPED_BY_CLOSE, cause="closed")
+    if is_undone and not any(each.has_rolled_back(effect) or each.is_clearly_undone for each in claimants):
+        raise NemconError("INVALID_REQUEST", DROPPED_BY_CLOSE)
     return is_undone

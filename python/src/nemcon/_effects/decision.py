@@ -12,7 +12,7 @@ from .._core.warnings import log, warn
 
 DELAYED_S = 60.0
 DELAYED = "Work has waited over a minute for a decision, and goes on waiting."
-UNKNOWN = 'The database no longer knows the outcome of a part. Its hooks do not run, and other work is told "aborted".'
+UNKNOWN = 'The outcome of a part is lost. Its hooks do not run, and other work is told "unknown".'
 
 
 class Decision:
@@ -21,7 +21,6 @@ class Decision:
         self._is_closed = False
         self._prepared: int | Callable[[], str | None] | None = None
         self._outcome: Outcome | None = None
-        self._is_unknown = False
         self._works: list[Callable[[Outcome], object]] = []
         self._hooks: list[Callable[[Outcome], object]] = []
         self._lock = threading.Lock()
@@ -50,7 +49,7 @@ class Decision:
         if works or hooks:
             with without_context():
                 self._source.run_later(
-                    self.wait, lambda outcome: _run(outcome, works, [] if self._is_unknown else hooks)
+                    self.wait, lambda outcome: _run(outcome, works, [] if outcome == "unknown" else hooks)
                 )
 
     def wait(self) -> Outcome:
@@ -70,8 +69,7 @@ class Decision:
                         self._outcome = cast(Outcome, status)
                     elif status == "unknown":
                         warn("NEMCON_DECISION_UNKNOWN", UNKNOWN)
-                        self._is_unknown = True
-                        self._outcome = "aborted"
+                        self._outcome = "unknown"
         return self._outcome
 
 

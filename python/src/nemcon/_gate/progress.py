@@ -1,4 +1,4 @@
-"""The header beside a ticket, by which a busy callee orders its queue. No outcome relies on it."""
+"""The header beside a ticket, by which a busy callee orders its queue, and learns that the transaction has a key."""
 
 from __future__ import annotations
 
@@ -19,6 +19,8 @@ class Progress:
     step: int = 1
     # When the caller gives up, by `time.monotonic`.
     deadline: float = math.inf
+    # Whether the transaction commits once however often it is asked for.
+    is_keyed: bool = False
 
     @property
     def left_s(self) -> float:
@@ -28,12 +30,13 @@ class Progress:
         """Counts an outgoing call, and returns its header."""
         self.step += 1
         left_ms = self.left_s * 1000
-        return f"step={self.step}" if left_ms > LONGEST_MS else f"step={self.step}, left-ms={math.ceil(left_ms)}"
+        left = "" if left_ms > LONGEST_MS else f", left-ms={math.ceil(left_ms)}"
+        return f"step={self.step}{left}{', keyed=1' if self.is_keyed else ''}"
 
 
 def progress_in(header: str) -> Progress:
     """A missing or malformed field has its default, and unknown fields are left to later releases."""
-    progress = Progress()
+    progress = Progress(is_keyed=bool(re.search(r"(?:^|, *)keyed=1(?:,|$)", header)))
     if step := re.search(r"(?:^|, *)step=([1-9][0-9]{0,8})(?:,|$)", header):
         progress.step = min(int(step[1]), LAST_STEP)
     if left_ms := re.search(r"(?:^|, *)left-ms=([0-9]{1,9})(?:,|$)", header):

@@ -14,17 +14,19 @@ from hashlib import sha256
 from typing import Any
 
 from .._core.client import Transaction
-from .._core.context import without_context
+from .._core.context import current_attempt, without_context
 from .._core.source import Source
+from .._core.statuses import may_write
 from .._core.warnings import warn
 from .._errors import NemconError, OutcomeUnknown, is_passing
 from .._scope.scope import Scope
 from .._transactions.own_transaction import transact_own
 
-SAFE_METHODS = ("GET", "HEAD", "OPTIONS", "TRACE")
 UNSTORED_HEADERS = ("set-cookie", "date", "connection", "keep-alive", "transfer-encoding", "content-length")
+# A client repeats its request after these, so they always roll back.
+REPEATED_STATUSES = (408, 409, 425, 429)
 # A repeat may succeed after these. Each commits, so that failed logins still count, and so uses up a round.
-UNREPLAYED_STATUSES = (401, 403, 408, 409, 425, 429)
+UNREPLAYED_STATUSES = (401, 403)
 LAST_ROUND = 15
 VALUE_LENGTH = 65_536
 REPLAYED = ("Idempotent-Replayed", "true")
@@ -55,10 +57,8 @@ def _with_length(status: int, headers: list[tuple[str, str]], body: bytes) -> An
 
 
 def is_keyed(source: Source, method: str, header: str | None, ticket: str | None) -> bool:
-    if source.options.idempotency is None or header is None or method in SAFE_METHODS:
+    if source.options.idempotency is None or header is None or not may_write(method):
         return False
-    if ticket is not None:
-        warn("NEMCON_KEY_IGNORED", "A request has a ticket, so its Idempotency-Key is ignored. Key its transaction.")
     return ticket is None and not source.options.required
 
 
@@ -141,6 +141,10 @@ class _Run:
     def work(self, scope: Scope, ticket: str, transaction: Transaction) -> dict[str, Any]:
         self._scope = scope
         self._transaction = transaction
+        scope.rollback_statuses = REPEATED_STATUSES if self._fingerprint else ()
+        if attempt := current_attempt():
+            # The client's repeat is a new request, which loads its objects again.
+            attempt.own_objects = None
         try:
             self.answer = self._handle(scope, ticket)
         except Exception:
@@ -150,7 +154,7 @@ class _Run:
             if (
                 scope.rollback_cause is not None
                 and not scope.is_rollback_only
-                and not scope.is_refusal(self.answer.status)
+                and not scope.reports_failure(self.answer.status)
             ):
                 # Unlike a caller with a ticket, this client would not learn of the rollback.
                 raise scope.rollback_cause
@@ -159,9 +163,7 @@ class _Run:
         return self.value
 
     def _to_store(self, scope: Scope, answer: Answer) -> dict[str, Any]:
-        has_written = scope.part.has_changed and answer.status not in (401, 403)
-        has_effect = has_written or scope.calls.has_called or scope.outbox.has_sent
-        if answer.status in UNREPLAYED_STATUSES and not has_effect and not self.is_last_round:
+        if answer.status in UNREPLAYED_STATUSES and not scope.outbox.has_sent and not self.is_last_round:
             return {"version": 1, "kind": "refused"}
         head = {"version": 1, "request": self._fingerprint, "status": answer.status}
         headers = [[name, value] for name, value in answer.headers if name.lower() not in UNSTORED_HEADERS]

@@ -1,4 +1,4 @@
-"""ASGI and WSGI middleware. It holds the response until the part is prepared, which a status below 500 leads to."""
+"""ASGI and WSGI middleware. It holds the response until the part is prepared or rolled back."""
 
 import asyncio
 import re
@@ -12,10 +12,13 @@ from typing import Any, TypeVar
 from .._core.context import sharing_transactions, without_context, without_ticket
 from .._core.lazy import evaluated, finished
 from .._core.source import Source
-from .._errors import NemconError, failure_response
+from .._core.statuses import may_write
+from .._errors import PROBE_TICKET, NemconError, UnknownTicket, failure_response
+from .._gate.progress import progress_in
+from .._scope.caller import Caller
 from .._scope.scope import Scope
 from .keyed_middleware import answer_asgi, answer_atomic_asgi, answer_wsgi, asgi_header
-from .keyed_request import SAFE_METHODS, Answer, answer_atomically, is_atomic, is_keyed
+from .keyed_request import Answer, answer_atomically, is_atomic, is_keyed
 from .rendered_exceptions import watch_loaded_frameworks
 
 T = TypeVar("T")
@@ -27,17 +30,40 @@ PAST_CALL = (
     "This call is made within a transaction, and has no ticket, so it would commit alone. "
     "Send it to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none."
 )
+KEY_BESIDE_TICKET = (
+    "This call has an Idempotency-Key, but its transaction has no key, so a repeat would run again. "
+    "Give the key to the caller's transact, or remove the header."
+)
 
 
 def is_plain(source: Source, ticket: str | None) -> bool:
     return ticket is None and not source.options.required
 
 
-def refusal_without_ticket(method: str, ticket: str | None, context: str | None) -> Answer | None:
-    """A call that has the context of a proxy's transaction and no ticket has gone past that proxy."""
-    if ticket is not None or method in SAFE_METHODS or not re.fullmatch("[0-9a-f]{32}|unproxied", context or ""):
+def meta_header(meta: dict[str, Any]) -> Callable[[str], str | None]:
+    """Reads the headers of a WSGI environ, or of Django's META."""
+    return lambda name: meta.get("HTTP_" + name.upper().replace("-", "_"))
+
+
+def failure_answer(scope: Scope, failure: NemconError) -> Answer:
+    status, headers, body = failure_response(failure)
+    return Answer(status, [*headers, *scope.response_headers(500)], body)
+
+
+def early_refusal(source: Source, method: str, header: Callable[[str], str | None]) -> Answer | None:
+    """Answers a probe, a call whose key would be ignored, and one that has a transaction's context without a ticket."""
+    ticket = header("nemcon-ticket")
+    if ticket == PROBE_TICKET:
+        status, headers, body = failure_response(UnknownTicket("TICKET_REFUSED", "This is no ticket."))
+        return Answer(status, headers, b"" if method == "HEAD" else body)
+    if not may_write(method):
         return None
-    return Answer(*failure_response(NemconError("INVALID_REQUEST", PAST_CALL)))
+    if ticket is None:
+        is_refused, why = re.fullmatch("[0-9a-f]{32}|unproxied", header("nemcon-context") or "") is not None, PAST_CALL
+    else:
+        has_key = source.options.idempotency is not None and header("idempotency-key") is not None
+        is_refused, why = has_key and not progress_in(header("nemcon-call") or "").is_keyed, KEY_BESIDE_TICKET
+    return Answer(*failure_response(NemconError("INVALID_REQUEST", why))) if is_refused else None
 
 
 def join(source: Source, ticket: str | None, work: Callable[[], T]) -> T:
@@ -80,7 +106,7 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
             return
         ticket = asgi_header(request, b"nemcon-ticket")
         method = request.get("method", "GET")
-        answer = refusal_without_ticket(method, ticket, asgi_header(request, b"nemcon-context"))
+        answer = early_refusal(source, method, lambda name: asgi_header(request, name.encode()))
         if answer is None and is_keyed(source, method, asgi_header(request, b"idempotency-key"), ticket):
             with without_context():
                 answer = await answer_asgi(source, request, receive, partial(handle, request))
@@ -98,15 +124,14 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
             await send({"type": "websocket.close", "code": 1008, "reason": "A WebSocket can't join a transaction."})
 
     async def respond(ticket: str | None, request: Any, receive: Any) -> Answer:
-        is_proxied = asgi_header(request, b"nemcon-context") is not None
-        scope = Scope(source, asgi_header(request, b"nemcon-call") or "", is_proxied=is_proxied)
+        scope = Scope(source, Caller.of(lambda name: asgi_header(request, name.encode())))
         try:
             answer = await handle(request, scope, ticket, receive)
         except Exception:
             if scope.failure is None:
                 raise
-            return Answer(*failure_response(scope.failure))
-        added = [(name.lower().encode(), value.encode()) for name, value in scope.rollback_headers(answer.status)]
+            return failure_answer(scope, scope.failure)
+        added = [(name.lower().encode(), value.encode()) for name, value in scope.response_headers(answer.status)]
         for message in answer.original:
             if added and "status" in message:
                 message["headers"] = [*message.get("headers", []), *added]
@@ -168,7 +193,7 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
     def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         ticket = environ.get("HTTP_NEMCON_TICKET")
         method = environ.get("REQUEST_METHOD", "GET")
-        answer = refusal_without_ticket(method, ticket, environ.get("HTTP_NEMCON_CONTEXT"))
+        answer = early_refusal(source, method, meta_header(environ))
         if answer is None and is_keyed(source, method, environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
             with without_context():
                 answer = answer_wsgi(source, environ, partial(handle, environ))
@@ -185,14 +210,14 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
         return [answer.body]
 
     def respond(ticket: str | None, environ: dict[str, Any]) -> Answer:
-        scope = Scope(source, environ.get("HTTP_NEMCON_CALL", ""), is_proxied="HTTP_NEMCON_CONTEXT" in environ)
+        scope = Scope(source, Caller.of(meta_header(environ)))
         try:
             answer = handle(environ, scope, ticket)
         except Exception:
             if scope.failure is None:
                 raise
-            return Answer(*failure_response(scope.failure))
-        return replace(answer, headers=[*answer.headers, *scope.rollback_headers(answer.status)])
+            return failure_answer(scope, scope.failure)
+        return replace(answer, headers=[*answer.headers, *scope.response_headers(answer.status)])
 
     def handle(environ: dict[str, Any], scope: Scope, ticket: str | None) -> Answer:
         head: list[Any] = ["500 Internal Server Error", []]

@@ -11,7 +11,7 @@ from .._scope.scope import current_scope
 
 def note_exception() -> None:
     if (scope := current_scope()) is not None:
-        scope.has_rendered_exception = True
+        scope.hides_failure = True
 
 
 def noting(render: Callable[..., Any]) -> Callable[..., Any]:
@@ -36,7 +36,17 @@ def watch_loaded_frameworks() -> None:
 @functools.cache
 def _watch_flask() -> None:
     flask = sys.modules["flask"].Flask
-    flask.handle_user_exception = noting(flask.handle_user_exception)
+    handle = flask.handle_user_exception
+    # The router raises this to add a slash to a path, before any handler has run.
+    routing = sys.modules["werkzeug.routing"].RequestRedirect
+
+    @functools.wraps(handle)
+    def noted(app: Any, error: Exception) -> Any:
+        if not isinstance(error, routing):
+            note_exception()
+        return handle(app, error)
+
+    flask.handle_user_exception = noted
 
 
 @functools.cache

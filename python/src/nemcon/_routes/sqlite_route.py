@@ -12,7 +12,6 @@ from typing import Any
 from .._core.client import _Api
 from .._core.source import Borrowed, Source
 from .._core.sql import Facts
-from .._core.warnings import warn
 from .._effects.outbox import TIMEOUT_S, Outbox
 from .._errors import NemconError, database_failure
 from .joining import refusal_of_join
@@ -140,15 +139,8 @@ class SqliteRoute(Route):
         except NemconError as error:
             if error.retryable or error.reason in OF_OUTAGE:
                 raise
-            state = f"not told ({error})"
-        else:
-            if state not in ("heuristic", "forgotten"):
-                return state
-        # The work runs all the same, since it may have to release a lock.
-        warn(
-            "NEMCON_DECISION_UNKNOWN", f'Work is told "aborted", though the outcome of {self._transaction} is {state}.'
-        )
-        return "aborted"
+            return "unknown"
+        return "unknown" if state in ("heuristic", "forgotten") else state
 
 
 def _failure_of_start(error: BaseException) -> NemconError:

@@ -1,18 +1,9 @@
 """What a scope knows of its outgoing calls."""
 
 import threading
-from typing import NamedTuple
 
 from .._core.client import Branch
 from .._errors import NemconError
-from .call_content import Content
-
-
-class RefusedCall(NamedTuple):
-    name: str
-    content: Content
-    ticket: str
-    status: int
 
 
 class ScopeCalls:
@@ -20,8 +11,11 @@ class ScopeCalls:
         """`own` is the service's branch, if the service has begun the transaction."""
         self.own = own
         self.under_way: set[object] = set()
-        # The calls that a gateway may have refused. Their tickets prevent a commit until the calls are repeated.
-        self.refused: list[RefusedCall] = []
+        self.may_have_written = False
+        # The first refusal of a call that may write. The request goes on, but it can't commit.
+        self.refusal: NemconError | None = None
+        # By the name of a call: the status after which clients try again, such as 429.
+        self.deferrals: dict[str, int] = {}
         # By the name of a call: the abort that its callee's outage has caused.
         self.outages: dict[str, NemconError] = {}
         # The failures of calls that another run would meet too.
@@ -38,20 +32,14 @@ class ScopeCalls:
                 self.has_called = True
             return not self._is_sealed
 
-    def take_refused(self, name: str, content: Content, sameness: str) -> RefusedCall | None:
-        with self._lock:
-            for call in self.refused:
-                if call.name == name and call.content.sameness(call.status, content) == sameness:
-                    self.refused.remove(call)
-                    return call
-        return None
-
     def seal(self) -> None:
-        """The scope has waited for its calls, but another thread may have begun one since."""
+        """Raises unless the calls allow a commit. The scope has waited for them, but a thread may have begun one."""
         with self._lock:
             self._is_sealed = True
             if self.under_way:
                 raise NemconError("INVALID_REQUEST", "A thread began a call while its request ended. Wait for it.")
+        if self.refusal is not None:
+            raise self.refusal
 
     def account_of(self, failure: NemconError | None) -> str | None:
         """

@@ -96,7 +96,7 @@ class Cursor:
             cursor = self._on(connection)
             getattr(cursor, method)(*args, **kwargs)
             self._after_statement(cursor)
-            self._loan.note_result(facts, cursor.rowcount)
+            self._loan.note_result(facts)
             return int(cursor.rowcount)
 
         def fetch(connection: Any) -> Any:

@@ -85,8 +85,7 @@ class Loan:
         elif not self._has_turn():
             self._end_claims("closed")
 
-    def note_result(self, facts: Facts, rowcount: int) -> None:
-        self._local.has_changed |= facts.may_have_changed(rowcount)
+    def note_result(self, facts: Facts) -> None:
         if self._database.begins_late and not self._local.is_explicit and not self.autocommit:
             self._note_commit_by_driver(facts)
 
@@ -377,7 +376,6 @@ class Loan:
         restores = assignments(self._local.restores, is_local=True)
         with self._failing_scope_on_error():
             self._route.end_turn(*restores, *(self._route.constraint_modes if checks else []))
-        self._part.has_changed |= self._local.has_changed
         self.share.settings |= self._local.new_settings
         self._session.in_force |= self._local.new_settings
 

@@ -125,7 +125,7 @@ class MysqlCursor(Cursor):
                 cursor.nextset()
                 results.append(_result_of(cursor))
         self._results = results
-        self._loan.note_result(facts, self.rowcount)
+        self._loan.note_result(facts)
         return int(self.rowcount)
 
     def nextset(self) -> int | None:

@@ -15,7 +15,7 @@ SCHEMA_CHANGE = (
     "use, would not create them again: run it before the first request."
 )
 ROW_AS_LOCK = (
-    "A request reads after an INSERT that may serve as a lock, but keeps the snapshot of its join. "
+    "The request reads after an INSERT that may serve as a lock, but its snapshot is older than that row. "
     'Set the option isolation="read committed", or to the present level if no read depends on a lock.'
 )
 
@@ -37,7 +37,6 @@ class LocalTransaction:
     # The first word of its first statement that is no query, and whether sqlite3 would have committed work by now.
     first_verb: str = ""
     is_committed_by_driver: bool = False
-    has_changed: bool = False
     changes_settings: bool = False
     # The values from before SET LOCAL, and the uncommitted ones of SET.
     restores: dict[str, str] = field(default_factory=dict)
@@ -54,8 +53,6 @@ class Part:
         # When the holder last ended a statement.
         self.progress_at = time.monotonic()
         self.written: set[str] = set()
-        # Whether a local transaction has committed a statement that may have changed data.
-        self.has_changed = False
         self.read_unlocked: set[str] = set()
         # Work for after the decision is how code releases a lock outside the database.
         self.may_hold_outside_lock = False
@@ -136,8 +133,9 @@ class Part:
         reads = facts.tables.reads or searched - self._locked
         if reads and expects_newer:
             raise self._old_snapshot()
-        if self._first_inserter not in (None, local) and facts.tables.reads - self._inserted_into:
-            warn("NEMCON_OLD_SNAPSHOT", ROW_AS_LOCK)
+        follows_insert = self._first_inserter not in (None, local) and facts.tables.reads - self._inserted_into
+        if follows_insert and self._options.isolation is None:
+            raise NemconError("INVALID_REQUEST", ROW_AS_LOCK)
         if facts.may_insert:
             self._first_inserter = self._first_inserter or local
             self._inserted_into |= facts.tables.writes

@@ -9,15 +9,25 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from .._core.client import Branch
-from .._core.context import JoinedRequest, Outcome, place, within, without_context
+from .._core.context import JoinedRequest, Outcome, current_run, place, within, without_context
 from .._core.lazy import finished
 from .._core.response import has_graphql_errors, response_of
 from .._core.source import OTHER_COORDINATOR, Source
+from .._core.statuses import counted_status, is_failure
 from .._core.warnings import log, warn
 from .._effects.claims import Effect, Effects
 from .._effects.decision import Decision
 from .._effects.outbox import Outbox
-from .._errors import ROLLBACK_HEADER, NemconError, checked_ticket, database_failure, is_cancellation, is_shared
+from .._errors import (
+    ONCE_HEADER,
+    ROLLBACK_HEADER,
+    NemconError,
+    checked_ticket,
+    database_failure,
+    is_cancellation,
+    is_shared,
+    printable,
+)
 from .._gate.waiting import is_on_event_loop
 from .._routes.mysql_route import MysqlRoute
 from .._routes.other_parts import Unseen
@@ -25,14 +35,11 @@ from .._routes.own_route import OwnRoute
 from .._routes.route import Route
 from .._routes.shared.opening import open_shared
 from .._routes.sqlite_route import SqliteRoute
+from .caller import Caller
 from .calls import ScopeCalls
 from .part import Part
 from .place import ScopePlace
 
-GRAPHQL_ERRORS = (
-    "A response with GraphQL errors has a status below 500, so its writes commit unless the caller aborts. "
-    "To roll them back, set the option rollback_if=nemcon.has_graphql_errors."
-)
 LEFT_OPEN = (
     "The request left a local transaction open. Commit it, or close its session. "
     "The work of atomic, transact or consume must do so before it returns."
@@ -48,14 +55,12 @@ class Scope(JoinedRequest):
     part: Part
     outbox: Outbox
 
-    def __init__(
-        self, source: Source, call: str | None = None, own: Branch | None = None, is_proxied: bool = False
-    ) -> None:
+    def __init__(self, source: Source, caller: Caller | None = None, own: Branch | None = None) -> None:
         """
-        `call` is a request's header Nemcon-Call, which may be empty. It is None for a call of `join`.
-        `own` is the service's branch, if the service has begun the transaction.
-        `is_proxied` says that the request has come through a sidecar's proxy, which adds the header Nemcon-Context.
+        `caller` is None for a call of `join`. `own` is the service's branch, if the service has begun the transaction.
         """
+        # A server may start a request in the context of an earlier one.
+        super().__init__(current_run() if caller is None else None)
         self.source = source
         self.effects = Effects(is_own_transaction=own is not None)
         self.outbox = Outbox(self.effects, source.options.url, own)
@@ -65,17 +70,20 @@ class Scope(JoinedRequest):
         self.rewinds: list[Callable[[Scope], None]] = []
         self.unused_objects: set[object] = set()
         self.unsaved: dict[Any, set[str]] = {}
-        self.hook_count = 0
         self._settings_at_join: dict[str, str] = {}
         self.has_lost_connection = False
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
-        self._call = call
+        self._call = None if caller is None else caller.call
+        self._accepted = frozenset() if caller is None else caller.accepted
+        self.call_ports = frozenset() if caller is None else caller.call_ports
+        # The statuses that roll the request back even if it has made no call.
+        self.rollback_statuses: tuple[int, ...] = ()
         self._own = own
-        self._is_proxied = is_proxied
         self._title = "A request with a ticket" if own is None else "A transaction that this service has begun"
         self._place: ScopePlace | None = None
-        self.has_rendered_exception = False
+        # Whether the response reports a failure whatever its status is, as for a rendered exception.
+        self.hides_failure = False
         self.is_prepared = False
         self.is_answered = False
         self.failure: NemconError | None = None
@@ -122,26 +130,28 @@ class Scope(JoinedRequest):
         """Whether a request with this response prepares."""
         # A handler that asks for the rollback after a failed call has put that failure into its own response.
         self._keeps_response = self.is_rollback_only and status < 500 and self.failure in self.calls.lasting_failures
-        # The proxy aborts after a 4xx that follows a call, but does not see the calls that the package sends.
-        self.is_rollback_only |= self._is_proxied and self.is_refusal(status) and self.calls.has_called
         if status >= 500 or self.is_rollback_only:
             return False
         response = response_of(status, body)
-        if self.source.options.rollback_if is not None:
-            self.is_rollback_only |= bool(finished(self.source.options.rollback_if(response)))
-            return not self.is_rollback_only
-        if has_graphql_errors(response):
-            warn("NEMCON_GRAPHQL_ERRORS", GRAPHQL_ERRORS)
-        return True
+        self.hides_failure |= has_graphql_errors(response)
+        rollback_if = self.source.options.rollback_if
+        self.is_rollback_only = (
+            status in self.rollback_statuses
+            or (self.calls.may_have_written and self.reports_failure(status))
+            or (self.calls.refusal is not None and counted_status(status, self.hides_failure) >= 400)
+            or (rollback_if is not None and bool(finished(rollback_if(response))))
+        )
+        return not self.is_rollback_only
 
-    def is_refusal(self, status: int) -> bool:
-        return status >= 400 or self.has_rendered_exception
+    def reports_failure(self, status: int) -> bool:
+        return is_failure(counted_status(status, self.hides_failure), self._accepted)
 
-    def rollback_headers(self, status: int) -> list[tuple[str, str]]:
-        """Tells the proxy and the caller of a failure that the status does not show."""
+    def response_headers(self, status: int) -> list[tuple[str, str]]:
+        """Tells the proxy and the caller what the status does not show."""
+        once = [(ONCE_HEADER, printable(what)) for what in self.lasting[:1]]
         if self.is_rollback_only and status < 500:
-            return [(ROLLBACK_HEADER, "always")]
-        return [(ROLLBACK_HEADER, "after-call")] if self.has_rendered_exception and status < 400 else []
+            return [*once, (ROLLBACK_HEADER, "always")]
+        return [*once, (ROLLBACK_HEADER, "after-call")] if self.hides_failure and status < 400 else once
 
     def hold(self, chunk: bytes) -> None:
         """Counts a chunk of the response. One chunk may have any size, since it is in memory already."""
@@ -170,6 +180,7 @@ class Scope(JoinedRequest):
         self.transaction_id = self.outbox.ticket.partition("~")[0]
         self._place = ScopePlace(self.source, self.transaction_id, self._call)
         self.progress = self._place.progress
+        self.progress.is_keyed |= self._own is not None and self._own.transaction._progress.is_keyed
         return self._place
 
     @property
@@ -340,7 +351,6 @@ class Scope(JoinedRequest):
 
     def add_hook(self, outcome: Outcome, hook: Callable[[], object], follows_rollbacks: bool = True) -> None:
         effect = self.effects.add() if follows_rollbacks and self.is_open else Effect([])
-        self.hook_count += 1
         hook = self.keeping_context(hook)
 
         def run(decided: Outcome) -> None:
@@ -351,7 +361,6 @@ class Scope(JoinedRequest):
 
     def after_decision(self, work: Callable[[Outcome], object]) -> None:
         self.part.may_hold_outside_lock = True
-        self.hook_count += 1
         self._decision.after_decision(self.keeping_context(work))
 
     def await_commit(self) -> None:
@@ -362,7 +371,8 @@ class Scope(JoinedRequest):
             with self.source.late_work():
                 self._has_committed = self._decision.wait() == "committed"
         if not self._has_committed:
-            raise NemconError("NOT_ACTIVE", "This work belongs to a request whose transaction has aborted.")
+            how = "has aborted" if self._decision.wait() == "aborted" else "has an unknown outcome"
+            raise NemconError("NOT_ACTIVE", f"This work belongs to a request whose transaction {how}.")
 
     @contextmanager
     def reporting(self) -> Iterator[None]:

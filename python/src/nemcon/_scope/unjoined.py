@@ -7,7 +7,6 @@ from .._core.mysql_sql import mysql_facts_of
 from .._core.mysql_tokens import Quoting
 from .._core.source import Source
 from .._core.sql import Facts, facts_of, text_of
-from .._core.warnings import warn
 from .._errors import NemconError
 from .._routes.replica import stale_table, stale_table_in_file, stale_table_on_mysql
 from .scope import Scope, current_scope
@@ -17,7 +16,7 @@ FOREIGN_CONNECTION = (
     "Call close() on its session first, and use the session again within the request or the work."
 )
 CLIENT_TRANSACT = (
-    "A write on an enlisted database within nemcon.transact commits by itself. "
+    "A write on an enlisted database within nemcon.transact would commit by itself. "
     "Call service.transact instead. Or run the write in "
     "tx.on(name).invite(lambda ticket: service.join(ticket, work)), or in nemcon.outside()."
 )
@@ -60,12 +59,10 @@ def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
         if facts.writes or (facts.control == "begin" and not facts.names.isdisjoint(("immediate", "exclusive"))):
             raise around.refuse(OUTSIDE_ON_SQLITE)
     while isinstance(here, ClientAttempt) and here.is_over:
-        here = here.around
+        here = here.outer
     if isinstance(here, ClientAttempt) and _facts_of(query, connection, source.vendor).writes:
-        if source.options.strict:
-            raise NemconError("INVALID_REQUEST", f"strict: {CLIENT_TRANSACT}")
-        warn("NEMCON_CLIENT_TRANSACT", CLIENT_TRANSACT)
-    elif here is None and source.options.strict and _facts_of(query, connection, source.vendor).writes:
+        raise NemconError("INVALID_REQUEST", CLIENT_TRANSACT)
+    if here is None and source.options.strict and _facts_of(query, connection, source.vendor).writes:
         raise NemconError("INVALID_REQUEST", "strict: this write is in no request. Use nemcon.bind or outside.")
 
 

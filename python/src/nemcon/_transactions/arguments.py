@@ -5,7 +5,7 @@ import re
 import sys
 from typing import Any
 
-from .._core.warnings import warn
+from .._errors import NemconError
 
 NOT_GIVEN: Any = object()
 
@@ -25,5 +25,5 @@ def check_work(name: str, work: object) -> None:
 
 def given_key(key: str | None) -> str | None:
     if key is None:
-        warn("NEMCON_KEY_IGNORED", "service.transact got key=None, so a repeat runs again. Pass a str, or omit key.")
+        raise NemconError("INVALID_REQUEST", "With key=None a repeat would run again. Pass a str, or omit key.")
     return None if key is NOT_GIVEN else key

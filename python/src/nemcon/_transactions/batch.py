@@ -64,7 +64,7 @@ class Attempt:
                 self._was_too_slow = self._used_share() >= TIMED_OUT_SHARE and not is_excused
 
         try:
-            transact_own(self._source, work, self._timeout_s, before_join=take_first)
+            transact_own(self._source, work, self._timeout_s, before_join=take_first, always_repeats=True)
         except Exception as error:
             return self._judge(error)
         return Handled("taken")

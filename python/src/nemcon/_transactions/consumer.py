@@ -14,13 +14,14 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 from urllib.parse import quote, urlencode
 
-from .._core.client import ABORT_S, Result, Transaction, _Api, transact
+from .._core.client import ABORT_S, Result, Transaction, _Api
 from .._core.context import without_context
 from .._core.messages import check_name
 from .._core.source import Source
 from .._core.warnings import warn
 from .._errors import NemconError
 from .batch import Attempt, Handled, Handling
+from .explicit import transact
 from .own_transaction import participant_of
 
 # Over HTTP nothing tells that a worker has died, so others get its lane after this time. If it is only slow, they wait

@@ -38,7 +38,9 @@ def transact_own(
     key: str | None = None,
     before_join: Callable[[Transaction], object] | None = None,
     shared: Sequence[str] = (),
+    always_repeats: bool = False,
 ) -> T:
+    """With `always_repeats`, the work also runs again after it has done what no rollback undoes."""
     participant = participant_of(source)
     rewinds: list[Callable[[Scope], None]] = []
 
@@ -69,4 +71,5 @@ def transact_own(
             raise ending from error
 
     admission = Admission(run, timeout_s, source, has_key=key is not None)
-    return run_transaction(_Api(source.options.url, timeout_s), admission, run, key, participant, shared)
+    api = _Api(source.options.url, timeout_s)
+    return run_transaction(api, admission, run, key, participant, shared, always_repeats)

@@ -10,6 +10,7 @@ from urllib.parse import quote
 from urllib.request import Request
 
 from ..._core.client import Branch, _Api
+from ..._core.context import without_context
 from ..._core.values import from_json, to_json
 from ..._effects.outbox import TIMEOUT_S
 from ..._errors import NemconError, TransactionAborted
@@ -48,7 +49,8 @@ class Channel(_Api):
         body = {"operations": [operation], "native": command, "timeoutMs": self.left_ms()}
         path = f"{transaction.id}/branches/{quote(self._branch.participant, '')}"
         try:
-            answer = self.post(path, body, transaction._headers)
+            with without_context():
+                answer = self.post(path, body, transaction._headers)
         except TransactionAborted:
             raise
         except NemconError as error:

@@ -1,0 +1,31 @@
+"""What the headers of a request with a ticket say about its caller."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+
+from .._core.statuses import accepted_statuses
+from .._errors import NemconError
+
+
+@dataclass(frozen=True)
+class Caller:
+    # The header Nemcon-Call, which may be empty.
+    call: str
+    # The failing statuses with which the caller goes on.
+    accepted: frozenset[int]
+    # The ports on loopback at which the sidecar's proxy gives a call its ticket.
+    call_ports: frozenset[int]
+
+    @staticmethod
+    def of(header: Callable[[str], str | None]) -> Caller:
+        """`header` takes a name in lower case."""
+        accepted: frozenset[int] = frozenset()
+        # nemcon's senders refuse a malformed list. From any other sender it accepts nothing.
+        with suppress(NemconError):
+            accepted = accepted_statuses(header("nemcon-accept"))
+        ports = re.findall("[0-9]{1,5}", header("nemcon-call-ports") or "")
+        return Caller(header("nemcon-call") or "", accepted, frozenset(map(int, ports)))

@@ -1,0 +1,31 @@
+"""A transaction without an enlisted pool, which holds only what goes through its `tx`."""
+
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from .._calls.option import watch_clients
+from .._core.admission import Admission
+from .._core.client import Transaction, _Api, run_transaction
+
+T = TypeVar("T")
+
+
+def transact(
+    work: Callable[[Transaction], T],
+    *,
+    key: str | None = None,
+    key_at: str | None = None,
+    timeout_s: float = 30.0,
+    url: str | None = None,
+    shared: Sequence[str] = (),
+) -> T:
+    """
+    Runs `work` in a transaction, commits, and returns its value. After a conflict or a restart `work` runs again.
+
+    With a used `key`, it returns the first run's value, which must be JSON. The participant `key_at` holds the key: by
+    default the sidecar's. Raises TransactionAborted, OutcomeUnknown, NemconError, or what `work` raises.
+    It waits for room in an enlisted pool before it begins, and raises OVERLOADED if there is none in time.
+    At the participants in `shared`, all calls use one database session from the first run on.
+    """
+    watch_clients()
+    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at, shared)
