@@ -1,9 +1,13 @@
 package nemcon
 
-import "net/http"
+import (
+	"net/http"
+	"net/url"
+	"slices"
+)
 
 // Calls is a client for the sidecar's --call ports. Give each call the context of its request, or that of [Outside]:
-// the sidecar refuses any other.
+// the sidecar refuses any other. A request that has sent a call that may write to another address does not run again.
 var Calls = &http.Client{Transport: Transport(nil)}
 
 // Transport makes a client of your own work as [Calls] does. A nil base stands for [http.DefaultTransport].
@@ -23,6 +27,10 @@ func (t transport) RoundTrip(call *http.Request) (*http.Response, error) {
 	}
 	if !isSafe(call.Method) {
 		current.part.noteCall()
+		if !current.isCallPort(call.URL) {
+			// The path may hold a secret.
+			current.part.noteLasting(call.Method + " " + call.URL.Scheme + "://" + call.URL.Host)
+		}
 	}
 	response, err := t.next().RoundTrip(call)
 	// A refused call fails the request, even if the handler ignores the response.
@@ -44,9 +52,15 @@ func (t transport) next() http.RoundTripper {
 	return t.base
 }
 
+// isCallPort says whether the sidecar gives a call to this address its ticket.
+func (s *scope) isCallPort(target *url.URL) bool {
+	isLoopback := slices.Contains([]string{"127.0.0.1", "localhost", "::1"}, target.Hostname())
+	return isLoopback && slices.Contains(s.callPorts, target.Port())
+}
+
 func isSafe(method string) bool {
 	switch method {
-	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
+	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return true
 	}
 	return false

@@ -27,6 +27,8 @@ type database struct {
 	pool     *sql.DB
 	enlisted *sql.DB
 	hasGuard bool
+	// acceptsOneSnapshot says that no read depends on an inserted row as its lock.
+	acceptsOneSnapshot bool
 	// stalePlans counts the prepared statements that a change of the schema has made stale.
 	stalePlans atomic.Int32
 	isClosed   atomic.Bool

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"regexp"
 	"runtime/debug"
+	"strings"
 )
 
 const (
@@ -16,7 +17,12 @@ const (
 	failureHeader  = "Nemcon-Failure"
 	rollbackHeader = "Nemcon-Rollback"
 	libraryHeader  = "Nemcon-Library"
+	onceHeader     = "Nemcon-Once"
+	portsHeader    = "Nemcon-Call-Ports"
 )
+
+// probeTicket is malformed. A caller learns from its refusal that the service joins.
+const probeTicket = "probe"
 
 var transactionContext = regexp.MustCompile("^([0-9a-f]{32}|" + unproxied + ")$")
 
@@ -55,6 +61,11 @@ func (m middleware) ServeHTTP(response http.ResponseWriter, request *http.Reques
 
 func (m middleware) serveJoined(response http.ResponseWriter, request *http.Request) {
 	response.Header().Set(libraryHeader, "nemcon-go/"+Version)
+	if request.Header.Get(ticketHeader) == probeTicket {
+		response.Header().Set(failureHeader, "TICKET_REFUSED This is no ticket.")
+		response.WriteHeader(http.StatusBadRequest)
+		return
+	}
 	joined, failure := join(request.Context(), m.db, request.Header.Get(ticketHeader))
 	if failure != nil {
 		answerFailure(response, request, failure)
@@ -62,15 +73,23 @@ func (m middleware) serveJoined(response http.ResponseWriter, request *http.Requ
 	}
 	held := holdResponse(response)
 	m.runPart(joined, held, request)
-	outcome := joined.outcome()
+	outcome, lasting := joined.outcome(), joined.firstLastingCall()
 	if outcome.failure != nil {
+		setOnce(response.Header(), lasting)
 		answerFailure(response, request, outcome.failure)
 		return
 	}
 	if outcome.isRollbackOnly {
 		held.sentHeader.Set(rollbackHeader, "always")
 	}
+	setOnce(held.sentHeader, lasting)
 	held.release()
+}
+
+func setOnce(header http.Header, lastingCall string) {
+	if lastingCall != "" {
+		header.Set(onceHeader, lastingCall)
+	}
 }
 
 func (m middleware) runPart(joined *part, held *heldResponse, request *http.Request) {
@@ -80,11 +99,16 @@ func (m middleware) runPart(joined *part, held *heldResponse, request *http.Requ
 	if name == "" || name == noTransaction {
 		name = unproxied
 	}
-	inner := request.WithContext(withScope(request.Context(), &scope{context: name, part: joined}))
+	ports := strings.Fields(strings.ReplaceAll(request.Header.Get(portsHeader), ",", " "))
+	inner := request.WithContext(withScope(request.Context(), &scope{context: name, part: joined, callPorts: ports}))
 	m.next.ServeHTTP(held, inner)
 	held.WriteHeader(http.StatusOK)
+	hidesFailure := held.status < http.StatusBadRequest && hasGraphQLErrors(held.body.Bytes())
+	if hidesFailure {
+		held.sentHeader.Set(rollbackHeader, "after-call")
+	}
 	if held.status < http.StatusInternalServerError {
-		joined.finish(held.status < http.StatusBadRequest)
+		joined.finish(held.status < http.StatusBadRequest && !hidesFailure)
 	}
 }
 

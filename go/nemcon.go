@@ -27,6 +27,12 @@ func WithoutGuard() Option {
 	return func(db *database) { db.hasGuard = false }
 }
 
+// WithOneSnapshot lets a request above read committed read its one snapshot after an INSERT. By default such a read in a
+// later local transaction is refused, since the inserted row may serve as a lock.
+func WithOneSnapshot() Option {
+	return func(db *database) { db.acceptsOneSnapshot = true }
+}
+
 // Enlist returns a database that sends its statements over the connections of pool, whose driver is pgx's stdlib,
 // lib/pq or go-sql-driver/mysql. A statement or a transaction with the context of a request that has a ticket joins
 // that ticket's transaction. With the context of any other request, or of [Outside], it runs as it would on pool.

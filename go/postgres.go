@@ -30,6 +30,9 @@ type postgresSession struct {
 	prepareSQL string
 	number     int64 // The server's number of the transaction.
 	isolation  string
+	// inserter is the savepoint of the first local transaction that has inserted a row, or nil for a single statement.
+	inserter *savepoint
+	inserted []string // The tables into which the request has inserted.
 }
 
 func beginOnPostgres(ctx context.Context, held *heldConnection, _ string) (joiner, error) {

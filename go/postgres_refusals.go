@@ -51,12 +51,34 @@ func (s *postgresSession) admit(facts sqltext.Facts, values []any, within *savep
 		detail = "COPY can't be sent under a ticket. Use INSERT."
 	case facts.Has("lock") && s.level() != "read committed":
 		detail = "LOCK TABLE needs the isolation level read committed, since the snapshot is older than the lock."
+	case s.readsOldSnapshot(facts, within):
+		detail = "The request reads after an INSERT that may serve as a lock, but its snapshot is older than that row. " +
+			"Use the isolation level read committed, or the option nemcon.WithOneSnapshot."
 	case calls("pg_advisory_lock", "pg_try_advisory_lock"):
 		detail = "A session's advisory lock would end before the decision. Use pg_advisory_xact_lock."
 	default:
+		s.noteInsert(facts, within)
 		return localSettings(facts.Settings, values)
 	}
 	return nil, refusal(detail)
+}
+
+// readsOldSnapshot is true for a read that would have had a newer snapshot without a ticket.
+func (s *postgresSession) readsOldSnapshot(facts sqltext.Facts, within *savepoint) bool {
+	followsInsert := len(s.inserted) > 0 && (within == nil || within != s.inserter)
+	return followsInsert && slices.ContainsFunc(facts.Reads, func(table string) bool {
+		return !strings.HasPrefix(table, "pg_") && !slices.Contains(s.inserted, table)
+	})
+}
+
+func (s *postgresSession) noteInsert(facts sqltext.Facts, within *savepoint) {
+	if s.level() == "read committed" || s.db.acceptsOneSnapshot || !facts.Has("insert") {
+		return
+	}
+	if len(s.inserted) == 0 {
+		s.inserter = within
+	}
+	s.inserted = union(s.inserted, facts.Writes)
 }
 
 func localSettings(settings []sqltext.Setting, values []any) (names []string, _ *Failure) {

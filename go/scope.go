@@ -13,6 +13,8 @@ type scope struct {
 	context string // The value of Nemcon-Context for its calls.
 	part    *part  // It is nil without a ticket.
 	beside  *part  // The part of the request that has called Outside, if there is one.
+	// callPorts are the sidecar's --call ports, which its proxy names in each request.
+	callPorts []string
 }
 
 type scopeKey struct{}

@@ -7,7 +7,9 @@ module Nemcon
   #
   # @!attribute independent_databases
   #   @return [Array<String, Symbol>] the names of databases in database.yml whose writes may commit alone
-  Settings = Struct.new(:independent_databases, keyword_init: true)
+  # @!attribute one_snapshot
+  #   @return [Boolean] whether a request above read committed may read its one snapshot after an INSERT
+  Settings = Struct.new(:independent_databases, :one_snapshot, keyword_init: true)
   private_constant :Settings
 
   class << self

@@ -1,7 +1,7 @@
 /** Which statements of a joined request could read a snapshot from before a lock that the request has taken. */
 
 import { expect, test } from "vitest";
-import { SnapshotWatch, type StaleRead, type StatementContext } from "../../orm/enlist/scope/isolation.ts";
+import { SnapshotWatch, type StatementContext } from "../../orm/enlist/scope/isolation.ts";
 import type { EnlistOptions } from "../../orm/enlist/options.ts";
 import type { PartRoute } from "../../orm/enlist/core/ports.ts";
 import { factsOf, postgres } from "../../runtime/sql/index.ts";
@@ -27,35 +27,35 @@ const INSERT = "INSERT INTO room VALUES (1)";
 const LATEST: Setting = { asked: "read committed" };
 const CHOSEN: Setting = { options: { isolation: "repeatable read" } };
 
-test.for<[string, Setting, StaleRead]>([
-  ["LOCK room; SELECT 1; TABLE stock", {}, "certain"],
-  ["LOCK room; TABLE stock", { route: { isolation: "read committed" } }, "none"],
-  ["LOCK room; TABLE stock", { route: { poolIsolation: undefined } }, "none"],
-  ["LOCK room; TABLE stock", CHOSEN, "none"],
-  ["TABLE stock", { hasOutsideLock: true }, "certain"],
-  ["TABLE stock", { ...CHOSEN, hasOutsideLock: true }, "certain"],
-  [INSERT, { ...CHOSEN, hasOutsideLock: true }, "none"],
-  ["SELECT pg_advisory_lock(1), pg_advisory_xact_lock(2); TABLE stock", {}, "certain"],
-  ["SELECT pg_advisory_xact_lock(1); TABLE stock", {}, "none"],
-  ["SELECT pg_advisory_xact_lock(1); TABLE stock", LATEST, "certain"],
-  ["TABLE room; TABLE stock", LATEST, "none"],
-  [`${LOCK}; TABLE stock`, {}, "none"],
-  [`${LOCK}; TABLE stock`, { isBeside: true }, "certain"],
-  [`${LOCK}; SELECT 1; TABLE stock`, { route: { poolIsolation: "read committed" } }, "certain"],
-  [`${LOCK}; DELETE FROM stock`, LATEST, "certain"],
-  [`${LOCK}; SELECT FROM room, stock FOR UPDATE`, LATEST, "certain"],
-  [`${LOCK}; DELETE FROM room`, LATEST, "none"],
-  [`${LOCK}; INSERT INTO stock VALUES (1)`, LATEST, "none"],
-  [`${INSERT}; SELECT FROM room, stock`, LATEST, "possible"],
-  [`${INSERT}; TABLE room`, LATEST, "none"],
-  [`SELECT 1; COMMIT; ${INSERT}; TABLE stock`, {}, "none"],
-  [`${INSERT}; COMMIT; ${INSERT}; TABLE stock`, {}, "possible"],
-  ["DELETE FROM room; COMMIT; TABLE stock", {}, "none"],
-  ["CALL take()", LATEST, "possible"],
-  ["DO $$ BEGIN END $$", LATEST, "possible"],
-  ["SELECT take()", LATEST, "possible"],
-  ["SELECT take()", {}, "none"],
-  ["INSERT INTO room (id) VALUES (1)", LATEST, "none"],
-])("in %s with %j, a stale read is: %s", ([script, setting, verdict]) => {
+test.for<[string, Setting, boolean]>([
+  ["LOCK room; SELECT 1; TABLE stock", {}, true],
+  ["LOCK room; TABLE stock", { route: { isolation: "read committed" } }, false],
+  ["LOCK room; TABLE stock", { route: { poolIsolation: undefined } }, false],
+  ["LOCK room; TABLE stock", CHOSEN, false],
+  ["TABLE stock", { hasOutsideLock: true }, true],
+  ["TABLE stock", { ...CHOSEN, hasOutsideLock: true }, true],
+  [INSERT, { ...CHOSEN, hasOutsideLock: true }, false],
+  ["SELECT pg_advisory_lock(1), pg_advisory_xact_lock(2); TABLE stock", {}, true],
+  ["SELECT pg_advisory_xact_lock(1); TABLE stock", {}, false],
+  ["SELECT pg_advisory_xact_lock(1); TABLE stock", LATEST, true],
+  ["TABLE room; TABLE stock", LATEST, false],
+  [`${LOCK}; TABLE stock`, {}, false],
+  [`${LOCK}; TABLE stock`, { isBeside: true }, true],
+  [`${LOCK}; SELECT 1; TABLE stock`, { route: { poolIsolation: "read committed" } }, true],
+  [`${LOCK}; DELETE FROM stock`, LATEST, true],
+  [`${LOCK}; SELECT FROM room, stock FOR UPDATE`, LATEST, true],
+  [`${LOCK}; DELETE FROM room`, LATEST, false],
+  [`${LOCK}; INSERT INTO stock VALUES (1)`, LATEST, false],
+  [`${INSERT}; SELECT FROM room, stock`, LATEST, true],
+  [`${INSERT}; TABLE room`, LATEST, false],
+  [`SELECT 1; COMMIT; ${INSERT}; TABLE stock`, {}, false],
+  [`${INSERT}; COMMIT; ${INSERT}; TABLE stock`, {}, true],
+  ["DELETE FROM room; COMMIT; TABLE stock", {}, false],
+  ["CALL take()", LATEST, true],
+  ["DO $$ BEGIN END $$", LATEST, true],
+  ["SELECT take()", LATEST, true],
+  ["SELECT take()", {}, false],
+  ["INSERT INTO room (id) VALUES (1)", LATEST, false],
+])("in %s with %j, a read may be stale: %s", ([script, setting, verdict]) => {
   expect(verdictOn(script, setting)).toBe(verdict);
 });

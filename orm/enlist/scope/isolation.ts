@@ -15,9 +15,6 @@ export interface StatementContext {
   readonly hasOutsideLock: boolean;
 }
 
-/** `certain`: the statement reads after a lock. `possible`: a function or an inserted row may serve as that lock. */
-export type StaleRead = "none" | "possible" | "certain";
-
 export function tooWeak(wanted: IsolationName, level: IsolationName): string {
   return `The code asks for ${wanted}, and the request has joined with ${level}. Give enlist the option isolation: "${wanted}", which applies to all joined requests.`;
 }
@@ -26,7 +23,7 @@ export function oldSnapshot(level: IsolationName, hasOutsideLock: boolean): stri
   const otherwise = hasOutsideLock
     ? "If its afterDecision releases no lock, call that after the last read instead."
     : `If no read depends on a lock, give it isolation: "${level}" instead.`;
-  return `The request may read after a lock, but ${level} keeps a snapshot from before the lock. Give enlist isolation: "read committed", and ask for no stronger level elsewhere. ${otherwise}`;
+  return `The request may read after a lock or an INSERT that serves as one, but ${level} keeps a snapshot from before the lock. Give enlist isolation: "read committed", and ask for no stronger level elsewhere. ${otherwise}`;
 }
 
 export class SnapshotWatch {
@@ -44,12 +41,17 @@ export class SnapshotWatch {
     this.chosen = isolation;
   }
 
-  /** Code that takes a lock expects its next read to see what the last holder wrote. */
-  note(facts: StatementFacts, { asked, transaction, isBeside, hasOutsideLock }: StatementContext): StaleRead {
+  /**
+   * Code that takes a lock expects its next read to see what the last holder wrote. An inserted row may serve as that lock,
+   * and a function may both lock and read.
+   *
+   * @returns whether the statement may read older rows than its code expects
+   */
+  note(facts: StatementFacts, { asked, transaction, isBeside, hasOutsideLock }: StatementContext): boolean {
     const { isolation, poolIsolation } = this.route;
-    if (poolIsolation === undefined || !hasSnapshot(isolation)) return "none";
+    if (poolIsolation === undefined || !hasSnapshot(isolation)) return false;
     // An outside lock protects no read of a snapshot, so the option can't accept that.
-    if (hasSnapshot(this.chosen)) return hasOutsideLock && facts.reads.length > 0 ? "certain" : "none";
+    if (hasSnapshot(this.chosen)) return hasOutsideLock && facts.reads.length > 0;
     const expectsLatest = !hasSnapshot(asked ?? poolIsolation);
     const followsLock = this.hasEarlyLock || hasOutsideLock || (this.hasLock && (expectsLatest || isBeside));
     // PostgreSQL itself reports a conflict for a locked row that is newer than the snapshot.
@@ -62,9 +64,8 @@ export class SnapshotWatch {
     for (const table of facts.locks) this.lockedTables.add(table);
     if (facts.mayInsert) for (const table of facts.writes) this.insertedInto.add(table);
     if (facts.mayInsert) this.firstInserter ??= transaction;
-    if (followsLock && reads) return "certain";
-    if (followsInsert && this.firstInserter !== transaction) return "possible";
-    return expectsLatest && (followsInsert || runsFunction) ? "possible" : "none";
+    if ((followsLock && reads) || (followsInsert && this.firstInserter !== transaction)) return true;
+    return expectsLatest && (followsInsert || runsFunction);
   }
 }
 

@@ -11,7 +11,7 @@ import { enclosingMarks, markSender, startingMark, type LocalMark } from "../eff
 import { AMBIGUOUS_EFFECT, LocalEffects } from "../effects/local-effects.ts";
 import { currentBranch } from "../effects/promise-branch.ts";
 import { SurvivorWatch } from "../effects/survivors.ts";
-import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak, type StaleRead } from "./isolation.ts";
+import { hasSnapshot, oldSnapshot, SnapshotWatch, tooWeak } from "./isolation.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import type { Characteristics, Loan, DriverStatement, PartRoute } from "../core/ports.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";
@@ -162,13 +162,13 @@ export class PoolPart {
     }
     const asked = own?.isolation ?? null;
     if (this.isRaised && this.expectsLatest) await this.lowerIsolation();
-    const staleRead = this.snapshot.note(facts, {
+    const mayBeStale = this.snapshot.note(facts, {
       asked,
       transaction: own ?? statement,
       isBeside: own !== this.local,
       hasOutsideLock: scope.mayHoldOutsideLock,
     });
-    if (staleRead !== "none") await this.avoidStaleRead(staleRead);
+    if (mayBeStale) await this.avoidStaleRead();
     for (const table of facts.writes) own?.written.add(table);
     return own ? this.step(() => route.within(statement, loan)) : this.autocommit(statement, loan);
   }
@@ -278,14 +278,10 @@ export class PoolPart {
     await this.step(async () => this.route.changeIsolation?.("read committed"));
   }
 
-  /** Most code that calls a function, or reads after an INSERT, is right on any snapshot. So that only gives a warning. */
-  private async avoidStaleRead(staleRead: StaleRead): Promise<void> {
+  private async avoidStaleRead(): Promise<void> {
     const { route } = this;
     if (this.expectsLatest) await this.lowerIsolation();
-    if (!hasSnapshot(route.isolation)) return;
-    const why = oldSnapshot(route.isolation, this.scope.mayHoldOutsideLock);
-    if (staleRead === "certain") throw this.refuse(why);
-    warnOnce("NEMCON_OLD_SNAPSHOT", why);
+    if (hasSnapshot(route.isolation)) throw this.refuse(oldSnapshot(route.isolation, this.scope.mayHoldOutsideLock));
   }
 
   /** A scope that has closed can no longer roll back. */

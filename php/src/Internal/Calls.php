@@ -22,6 +22,7 @@ final class Calls
     {
         return function (RequestInterface $call, array $options) use ($send) {
             $part = Current::$part;
+            self::noteForeignCall($call);
             return $send(self::addContext($call), $options)->then(function (ResponseInterface $response) use ($part) {
                 if ($response->hasHeader('Nemcon-Failure')) {
                     $part?->noteFailedCall($response->getHeaderLine('Nemcon-Failure'));
@@ -29,6 +30,17 @@ final class Calls
                 return $response;
             });
         };
+    }
+
+    /** The text leaves out the path, which may hold a secret. */
+    private static function noteForeignCall(RequestInterface $call): void
+    {
+        $uri = $call->getUri();
+        $port = $uri->getPort() ?? ($uri->getScheme() === 'https' ? 443 : 80);
+        $joins = in_array($uri->getHost(), self::LOOPBACK) && in_array($port, Current::$part->callPorts ?? [], true);
+        if (!$joins && !in_array($call->getMethod(), Middleware::SAFE_METHODS, true)) {
+            Current::$part?->noteLasting("{$call->getMethod()} {$uri->getScheme()}://{$uri->getHost()}:$port");
+        }
     }
 
     private static function addContext(RequestInterface $call): RequestInterface

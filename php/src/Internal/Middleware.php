@@ -17,6 +17,7 @@ use Symfony\Component\HttpFoundation\Response;
  */
 final class Middleware
 {
+    public const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
     private const BYPASSED_PROXY = 'INVALID_REQUEST This call is made within a transaction, and has no ticket, so it '
         . "would commit alone. Send it to a --call port of the caller's sidecar, or give it the context none.";
 
@@ -41,6 +42,10 @@ final class Middleware
 
     private function join(Request $request, Closure $next, string $ticket): Response
     {
+        // By this ticket a caller learns that the service joins.
+        if ($ticket === 'probe') {
+            return new Response('', 400, ['Nemcon-Failure' => 'TICKET_REFUSED This is no ticket.']);
+        }
         if (!preg_match('/^[\w.-]+~[\w-]{22}$/D', $ticket)) {
             return $this->failed(400, 'TICKET_REFUSED This is no ticket.');
         }
@@ -48,7 +53,8 @@ final class Middleware
         if (Nemcon::$context === 'none') {
             Nemcon::$context = 'unproxied';
         }
-        $part = Current::$part = new Part(app('db')->connection(), $ticket, Nemcon::$context);
+        $callPorts = array_map(intval(...), explode(',', $request->header('Nemcon-Call-Ports', '')));
+        $part = Current::$part = new Part(app('db')->connection(), $ticket, Nemcon::$context, $callPorts);
         HeldQueue::install();
         try {
             $response = $part->run(fn () => WatchedExceptionHandler::watch($part, fn () => $next($request)));
@@ -56,6 +62,9 @@ final class Middleware
             $response = $this->failed(500, $failure->getMessage());
         } finally {
             $this->arrangeTermination($request);
+        }
+        if ($part->lastingCall() !== null) {
+            $response->headers->set('Nemcon-Once', $part->lastingCall());
         }
         // The application's own listeners come first, since they may change the body.
         app('events')->listen(RequestHandled::class, $this->setLength(...));
@@ -66,7 +75,7 @@ final class Middleware
     /** A call with the context of a transaction gets its ticket from the caller's proxy. */
     private function hasBypassedProxy(Request $request): bool
     {
-        $isSafe = in_array($request->getRealMethod(), ['GET', 'HEAD', 'OPTIONS', 'TRACE'], true);
+        $isSafe = in_array($request->getRealMethod(), self::SAFE_METHODS, true);
         return !$isSafe && preg_match('/^([0-9a-f]{32}|unproxied)$/D', Nemcon::$context);
     }
 

@@ -28,15 +28,22 @@ final class Part
     private string $state = 'open';
     private Effects $effects;
     private bool $isRollbackOnly = false;
-    private bool $hasRenderedException = false;
+    /** Whether the response reports a failure whatever its status is, as for a rendered exception. */
+    private bool $hidesFailure = false;
     /** Whether the response is a 5xx, which includes the package's own. */
     private bool $hasFailed = true;
     /** The connection on which the proxy says what the client gets. It is false if the proxy does not say that. */
     private PendingWork|false|null $answer = null;
     private array $answerListeners = [];
+    private ?string $lastingCall = null;
 
-    public function __construct(private Database $db, private string $ticket, private string $context)
-    {
+    /** @param list<int> $callPorts the ports on loopback at which the proxy gives a call its ticket */
+    public function __construct(
+        private Database $db,
+        private string $ticket,
+        private string $context,
+        public readonly array $callPorts,
+    ) {
         $this->effects = new Effects();
     }
 
@@ -64,7 +71,7 @@ final class Part
                 $response->headers->set('Nemcon-Rollback', 'always');
             } else {
                 $this->state = 'prepared';
-                if ($this->hasRenderedException && $response->getStatusCode() < 400) {
+                if ($this->hidesFailure && $response->getStatusCode() < 400) {
                     $response->headers->set('Nemcon-Rollback', 'after-call');
                 }
             }
@@ -160,12 +167,23 @@ final class Part
 
     public function noteException(): void
     {
-        $this->hasRenderedException = true;
+        $this->hidesFailure = true;
     }
 
     public function noteCall(): void
     {
         $this->effects->addCall();
+    }
+
+    public function noteLasting(string $call): void
+    {
+        $this->lastingCall ??= $call;
+    }
+
+    /** The first call that no rollback undoes, for the header Nemcon-Once. */
+    public function lastingCall(): ?string
+    {
+        return $this->lastingCall;
     }
 
     public function noteFailedCall(string $failure): void
@@ -241,7 +259,7 @@ final class Part
             $this->failingOnError($this->driver->prepare(...));
             return true;
         } catch (Failure $failure) {
-            $isRefusal = $response->getStatusCode() >= 400 || $this->hasRenderedException;
+            $isRefusal = $response->getStatusCode() >= 400 || $this->hidesFailure;
             return $isRefusal && $this->effects->hasCall() && $this->driver instanceof Sqlite ? false : throw $failure;
         }
     }
@@ -277,6 +295,7 @@ final class Part
             $response = $handler();
             $this->checkOpen();
             if (!$response->isServerError()) {
+                $this->hidesFailure = $this->hidesFailure || Graphql::hasErrors((string) $response->getContent());
                 $this->checkEnding($response, $lent);
             }
             return $response;
@@ -296,7 +315,7 @@ final class Part
         if ($response instanceof StreamedResponse) {
             $this->refuse('A streamed response would run after the transaction.');
         }
-        $reportsFailure = $response->getStatusCode() >= 400 || $this->isRollbackOnly || $this->hasRenderedException;
+        $reportsFailure = $response->getStatusCode() >= 400 || $this->isRollbackOnly || $this->hidesFailure;
         if (!$reportsFailure && $this->effects->hasUndoneCall()) {
             $remedy = 'Call Nemcon::setRollbackOnly(), or answer with a status of 400 or more.';
             $this->refuse("A local rollback can't undo a call to a service. $remedy");

@@ -5,6 +5,7 @@ namespace Nemcon\Laravel\Internal;
 use Closure;
 use Nemcon\Laravel\Failure;
 use Nemcon\Laravel\Internal\Sql\Dialect;
+use PDO;
 use PDOException;
 use PDOStatement;
 
@@ -15,8 +16,16 @@ use PDOStatement;
  */
 final class Postgres extends Driver
 {
+    private const OLD_SNAPSHOT = 'The request reads after an INSERT that may serve as a lock, but its snapshot is '
+        . 'older than that row. Use the isolation level read committed, or the setting one_snapshot.';
+
     private string $last;
     private bool $hasRead = false;
+    private bool $watchesSnapshot;
+    /** @var list<string> the tables into which the request has inserted */
+    private array $inserted = [];
+    /** Whether an earlier local transaction has inserted a row. */
+    private bool $followsInsert = false;
 
     public function read(string $text): Sql
     {
@@ -26,9 +35,16 @@ final class Postgres extends Driver
     public function join(): void
     {
         $this->begin();
-        $join = $this->pdo->prepare('SELECT nemcon.join_checked(?)');
+        $join = $this->pdo->prepare("SELECT nemcon.join_checked(?), current_setting('transaction_isolation')");
         $join->execute([$this->ticket]);
-        $this->last = $join->fetchColumn();
+        [$this->last, $level] = $join->fetch(PDO::FETCH_NUM);
+        $this->watchesSnapshot = !str_starts_with($level, 'read ') && !config('nemcon.one_snapshot');
+    }
+
+    public function beginLocal(): void
+    {
+        parent::beginLocal();
+        $this->followsInsert = $this->inserted !== [];
     }
 
     public function prepare(): void
@@ -39,6 +55,9 @@ final class Postgres extends Driver
 
     protected function execute(Sql $sql, Closure $send, ?PDOStatement $statement): mixed
     {
+        if ($this->watchesSnapshot) {
+            $this->checkSnapshot($sql);
+        }
         try {
             $isGuarded = $this->hasRead && $sql->overwrites();
             return $isGuarded ? $this->guarded($send, $statement) : $this->withStatementSavepoint($send);
@@ -52,6 +71,18 @@ final class Postgres extends Driver
             throw $isFatal ? $this->part->fail($error) : $error;
         } finally {
             $this->hasRead = $this->hasRead || $sql->reads();
+        }
+    }
+
+    /** Without a ticket, each local transaction would have a snapshot of its own. */
+    private function checkSnapshot(Sql $sql): void
+    {
+        $followsInsert = $this->isInLocalTransaction ? $this->followsInsert : $this->inserted !== [];
+        if ($followsInsert && $sql->reads() && array_diff($sql->tables()->reads(), $this->inserted)) {
+            $this->part->refuse(self::OLD_SNAPSHOT);
+        }
+        if ($sql->inserts()) {
+            $this->inserted = array_values(array_unique([...$this->inserted, ...$sql->tables()->writes()]));
         }
     }
 

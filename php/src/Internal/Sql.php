@@ -113,6 +113,11 @@ class Sql
         return $this->tables()->overwrites() !== [];
     }
 
+    public function inserts(): bool
+    {
+        return in_array('insert', array_merge(...$this->statements), true);
+    }
+
     public function mayWrite(): bool
     {
         foreach ($this->statements as $tokens) {

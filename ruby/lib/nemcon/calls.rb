@@ -9,6 +9,7 @@ module Nemcon
 
     def request(call, body = nil)
       call["Nemcon-Context"] = Nemcon.context if Nemcon.context
+      nemcon_note_foreign_call(call.method) unless Middleware::SAFE_METHODS.include?(call.method)
       is_to_service = LOOPBACK.include?(address) && ![Request::NO_CONTEXT, Request::UNPROXIED].include?(Nemcon.context)
       Request.part&.note_call if is_to_service && !%w[GET HEAD].include?(call.method)
       return super.tap { Request.part&.note_call_response(_1) } unless block_given?
@@ -18,6 +19,15 @@ module Nemcon
         Request.part&.note_call_response(response)
         yield response
       end
+    end
+
+    private
+
+    # The text leaves out the path, which may hold a secret.
+    def nemcon_note_foreign_call(method)
+      return if LOOPBACK.include?(address) && Request.part&.call_port?(port)
+
+      Request.part&.note_lasting("#{method} #{use_ssl? ? "https" : "http"}://#{address}:#{port}")
     end
   end
   private_constant :Calls

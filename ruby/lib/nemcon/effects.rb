@@ -66,7 +66,7 @@ module Nemcon
 
     def run_works(transaction)
       state = transaction ? Sidecar.await_decision(transaction) : "aborted"
-      if %w[heuristic forgotten].include?(state)
+      if Sidecar::UNKNOWN_STATES.include?(state)
         return Log.error("#{transaction} is #{state}, so the work that follows its decision does not run.")
       end
 

@@ -66,8 +66,8 @@ module Nemcon
     end
   end
 
-  # Shows the part its final status, and adds the headers Nemcon-Library and Nemcon-Rollback. It is the first
-  # middleware, so that it also sees what `exceptions_app` answers.
+  # Shows the part its final status, and adds nemcon's headers. It is the first middleware, so that it also sees what
+  # `exceptions_app` answers, and answers the probe by which a caller learns that this service joins.
   class FinalResponse
     LIBRARY = "nemcon-rails/#{VERSION}".freeze
 
@@ -76,12 +76,16 @@ module Nemcon
     def call(env)
       return @app.call(env) unless env.key?("HTTP_NEMCON_TICKET")
 
-      status, headers, body = @app.call(env)
+      status, headers, body = env["HTTP_NEMCON_TICKET"] == "probe" ? refuse_probe : @app.call(env)
       part = env["nemcon.part"]
       part&.note_status(status.to_i)
       own = { "nemcon-library" => LIBRARY, "nemcon-rollback" => part&.rollback_header(status.to_i) }
-      [status, headers.merge(own.compact), body]
+      [status, headers.merge({ **own, "nemcon-once" => part&.lasting_call }.compact), body]
     end
+
+    private
+
+    def refuse_probe = [400, { "nemcon-failure" => "TICKET_REFUSED This is no ticket." }, []]
   end
 
   # Shows the part each exception that leaves an action, whether `rescue_from` or a middleware renders it.

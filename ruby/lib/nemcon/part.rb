@@ -9,6 +9,8 @@ module Nemcon
     LATE_WORK_WINDOW_S = 60
 
     attr_reader :statement_count
+    # The first call that no rollback undoes, for the header Nemcon-Once.
+    attr_reader :lasting_call
 
     def self.for(env)
       pool = ActiveRecord::Base.connection_pool
@@ -60,7 +62,7 @@ module Nemcon
     def pool_of_this_thread = (@db.pool if Thread.current == @thread && !@ended_at)
 
     def defer(&block)
-      return Nemcon.outside { block.call(committed?) } if @ended_at
+      return (Nemcon.outside { block.call(committed?) } unless Sidecar::UNKNOWN_STATES.include?(decision)) if @ended_at
 
       failing_part_on_error { Sidecar.url }
       @effects.add(local_state, &block)
@@ -76,6 +78,12 @@ module Nemcon
     def note_exception = @has_exception = true
 
     def note_call = @calls << local_state
+
+    def call_port?(port) = @env["HTTP_NEMCON_CALL_PORTS"].to_s.b.scan(/\d+/).include?(port.to_s)
+
+    def note_lasting(call)
+      @lasting_call = call if @lasting_call.nil?
+    end
 
     def note_call_response(response)
       failure = response["Nemcon-Failure"]
@@ -134,7 +142,9 @@ module Nemcon
 
     def read(text) = Sql.of(@db, text)
 
-    def committed? = (@decision ||= @transaction ? Sidecar.await_decision(@transaction) : "aborted") == "committed"
+    def decision = @decision ||= @transaction ? Sidecar.await_decision(@transaction) : "aborted"
+
+    def committed? = decision == "committed"
 
     def independent?(config)
       names = Rails.configuration.nemcon.independent_databases.map(&:to_s)
@@ -169,7 +179,9 @@ module Nemcon
       return [status.to_i, headers, body] if body.respond_to?(:to_path)
 
       begin
-        [status.to_i, headers, [].tap { |chunks| body.each { chunks << _1.dup } }]
+        chunks = [].tap { |all| body.each { all << _1.dup } }
+        note_exception if Graphql.errors?(chunks)
+        [status.to_i, headers, chunks]
       ensure
         body.close if body.respond_to?(:close)
       end

@@ -5,10 +5,12 @@ module Nemcon
   class Postgres < Part
     ADAPTERS = %w[PostgreSQL PostGIS].freeze
     LEVELS = ["read uncommitted", "read committed", "repeatable read", "serializable"].freeze
+    JOIN = "SELECT nemcon.join_checked($1), current_setting('transaction_isolation')"
+    OLD_SNAPSHOT = "The request reads after an INSERT that may serve as a lock, but its snapshot is older than that " \
+                   "row. Use the isolation level read committed, or set config.nemcon.one_snapshot."
 
     def check_isolation(level)
-      own = failing_part_on_error { query("SHOW transaction_isolation") }
-      return if LEVELS.index(level.to_s.tr("_", " "))&.<=(LEVELS.index(own))
+      return if LEVELS.index(level.to_s.tr("_", " "))&.<=(LEVELS.index(@level))
 
       refuse("The isolation level #{level} has to be the connection's default.")
     end
@@ -20,7 +22,7 @@ module Nemcon
 
     def take_turn = nil
     def abandon(_why) = nil
-    def join = @last = @driver.exec_params("SELECT nemcon.join_checked($1)", [@ticket]).getvalue(0, 0)
+    def join = (@last, @level = @driver.exec_params(JOIN, [@ticket]).values.first)
     def prepare = query(@last)
     def query(sql) = @driver.exec(sql).values.dig(0, 0)
 
@@ -47,6 +49,7 @@ module Nemcon
     end
 
     def execute(sql, _binds, &send)
+      check_snapshot(sql) if LEVELS.last(2).include?(@level) && !Rails.configuration.nemcon.one_snapshot
       return guarded(&send) if @has_read && sql.overwrites? && @driver.transaction_status == PG::PQTRANS_INTRANS
 
       with_statement_savepoint(&send)
@@ -56,6 +59,17 @@ module Nemcon
     ensure
       @has_set = true if sql.sets?
       @has_read = true if sql.reads?
+    end
+
+    # Without a ticket, each local transaction would have a snapshot of its own.
+    def check_snapshot(sql)
+      local = @db.transaction_manager.instance_variable_get(:@stack)[1] || sql
+      @inserted ||= []
+      refuse(OLD_SNAPSHOT) if @inserter && !@inserter.equal?(local) && sql.reads? && (sql.tables.reads - @inserted).any?
+      return unless sql.inserts?
+
+      @inserter ||= local
+      @inserted |= sql.tables.writes
     end
 
     # Code can still ask for a prepared statement by itself.

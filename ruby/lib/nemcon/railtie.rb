@@ -11,6 +11,7 @@ require_relative "calls"
 require_relative "connection"
 require_relative "effects"
 require_relative "failure"
+require_relative "graphql"
 require_relative "hooks"
 require_relative "log"
 require_relative "middleware"
@@ -28,7 +29,7 @@ require_relative "threads"
 module Nemcon
   # Installs the gem into the application.
   class Railtie < Rails::Railtie
-    config.nemcon = Settings.new(independent_databases: %w[cache])
+    config.nemcon = Settings.new(independent_databases: %w[cache], one_snapshot: false)
     config.app_middleware.insert_before ActionDispatch::Callbacks, Middleware
     config.app_middleware.unshift FinalResponse
     config.after_initialize do |app|

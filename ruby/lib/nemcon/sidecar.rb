@@ -6,7 +6,8 @@ require "net/http"
 module Nemcon
   # The HTTP API at $NEMCON_URL.
   module Sidecar
-    DECIDED_STATES = %w[committed aborting aborted heuristic forgotten].freeze
+    UNKNOWN_STATES = %w[heuristic forgotten].freeze
+    DECIDED_STATES = ["committed", "aborting", "aborted", *UNKNOWN_STATES].freeze
 
     def self.url = URI(ENV.fetch("NEMCON_URL") { raise Failure, "INVALID_REQUEST The service needs NEMCON_URL." })
 

@@ -42,6 +42,8 @@ module Nemcon
 
     def overwrites? = tables.overwrites.any?
 
+    def inserts? = @statements.any? { _1.include?("insert") }
+
     def sets? = @statements.any? { _1.first == "set" }
 
     def may_write?

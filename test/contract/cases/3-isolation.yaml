@@ -189,3 +189,8 @@ cases:
       remedy: use read committed throughout, or accept the snapshot with the option `isolation`
       cause: isolation
       in: [own, branch, sqlalchemy, django, shared, spring, rails, laravel, go]
+elsewhere:
+  - request: above read committed inserts a row, which may serve as a lock, and reads another table in a later local transaction
+    remedy: use read committed, or [accept the one snapshot](#isolation)
+    in: [own, branch, sqlalchemy, django, shared, spring, rails, laravel, go]
+    test: test/system/packages/defaults.test.ts

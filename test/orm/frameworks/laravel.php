@@ -98,6 +98,7 @@ final class Steps
             'LOG' => logger()->error($rest),
             'SAVE' => Stock::updateOrCreate(['id' => strtok($rest, ' ')], ['free' => strtok(' ')]),
             'STATUS' => $this->status = (int) $rest,
+            'ANSWER' => $this->response = response($rest),
             'STREAM' => $this->response = new StreamedResponse(fn () => $rest && print(json_encode($later()))),
             'WAIT' => $this->waitFor($rest),
             'DIE' => is_file($rest) && unlink($rest) && posix_kill(getmypid(), 9),

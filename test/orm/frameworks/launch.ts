@@ -20,6 +20,7 @@
  * | WAIT PATH                         | waits until the file exists                                          |
  * | STREAM step                       | answers with a streamed response, whose body is the step's answer    |
  * | STATUS N, RAISE, SLEEP MS         | sets the response's status, throws, or waits                         |
+ * | ANSWER JSON                       | answers with this body, and the status 200                           |
  * | SAVE ID FREE                      | reads and writes a row of `stock` by a model                         |
  * | SEND N                            | inserts a message for the topic `events` into `outbox`               |
  * | LOG TEXT, MAIL TEXT               | writes to the log, at once or as a mail's subject                    |

@@ -153,7 +153,7 @@ end
 
 # Runs steps, and adds what each has returned to `answers`.
 class Steps
-  attr_reader :status, :refusal, :streamed
+  attr_reader :status, :refusal, :streamed, :body
 
   def initialize(steps, answers, request = nil)
     @request = request
@@ -238,6 +238,7 @@ class Steps
     when "LOG" then Rails.logger.error(rest)
     when "SAVE" then save(*rest.split)
     when "STATUS" then @status = rest.to_i
+    when "ANSWER" then @body = rest
     when "SLEEP" then sleep(rest.to_i / 1000.0)
     when "RAISE" then raise "The handler has failed."
     when "STREAM" then @streamed = Enumerator.new { |body| body << run(rest).to_json }
@@ -373,7 +374,7 @@ class StepsController < ApplicationController
     return back_to_shop(steps.refusal) if steps.refusal
     return stream(steps.streamed) if steps.streamed
 
-    render json: { answers: answers, run: SecureRandom.hex }, status: steps.status
+    render json: steps.body || { answers: answers, run: SecureRandom.hex }, status: steps.status
   end
 
   def upload

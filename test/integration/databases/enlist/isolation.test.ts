@@ -3,7 +3,6 @@
 import type { PoolClient, PoolConfig } from "pg";
 import { describe, expect, test } from "vitest";
 import type { EnlistOptions } from "../../../../orm/index.ts";
-import { watchWarnings } from "../../../orm/globals.ts";
 import { refuse, saying } from "../../../orm/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { until } from "../cluster.ts";
@@ -204,7 +203,6 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     [2, "read committed", CHANGE, "DO $$ BEGIN END $$"],
     [2, "read committed", CHANGE, "INSERT INTO item VALUES ('a')", "TABLE account"],
     [2, "read committed", CHANGE, "outside lock", "TABLE item"],
-    [3, "repeatable read", "caller SELECT sum(balance) FROM account", "SELECT add_item('a')", CHANGE],
     [1, "read committed", SNAPSHOT, "TABLE item", "COMMIT", "SELECT FROM account FOR UPDATE", "TABLE item"],
     [1, "repeatable read", SNAPSHOT, "DELETE FROM item", "COMMIT", "TABLE item"],
     [2, "repeatable read", "DELETE FROM item", SNAPSHOT, "TABLE item", "COMMIT"],
@@ -212,10 +210,11 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     expect(await mixed(steps)).toEqual(["committed", runs, level]);
   });
 
-  test("a function on a snapshot that has to stay gives a warning", async () => {
-    const warnings = watchWarnings();
-    expect(await mixed([CHANGE, "SELECT add_item('a')"], chosen())).toEqual(["committed", 1, "serializable"]);
-    expect(JSON.stringify(warnings())).toContain("a snapshot from before the lock");
+  test("a function on a snapshot that has to stay aborts", async () => {
+    const call = "SELECT add_item('a')";
+    await expect(mixed([CHANGE, call], chosen())).rejects.toThrow("serializable keeps a snapshot");
+    const twoLevels = ["caller SELECT sum(balance) FROM account", call, CHANGE];
+    await expect(mixed(twoLevels)).rejects.toThrow("repeatable read keeps a snapshot");
   });
 
   test("at repeatable read, a lock outside the database or on another connection is followed by no read", async () => {
@@ -241,13 +240,13 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     ).toEqual(["committed", undefined]);
   });
 
-  test("at repeatable read, a read after another transaction's INSERT gives a warning", async () => {
-    const on = open({}, REPEATABLE);
-    const warnings = watchWarnings();
-    await on.joined("commit", sending(on, ["INSERT INTO item VALUES ('a')", "TABLE account"]));
-    expect(warnings()).toEqual([]);
-    await on.joined("commit", () => on.put("b").then(() => on.value("TABLE account")));
-    expect(warnings()).toEqual([saying("NEMCON_OLD_SNAPSHOT")]);
+  test("at repeatable read, a read after another transaction's INSERT aborts, unless the level is chosen", async () => {
+    const [on, chosen] = [open({}, REPEATABLE), open({ isolation: "repeatable read" }, REPEATABLE)];
+    const inOne = sending(on, ["INSERT INTO item VALUES ('a')", "TABLE account"]);
+    expect((await on.joined("commit", inOne))[0]).toBe("committed");
+    expect(await on.joined("commit", () => on.put("b").then(() => on.value("TABLE account")))).toEqual(OLD_SNAPSHOT);
+    const inTwo = () => chosen.put("b").then(() => chosen.value("TABLE account"));
+    expect((await chosen.joined("commit", inTwo))[0]).toBe("committed");
   });
 
   test("the caller's own reads lock their rows in a branch that a service has begun at read committed", async () => {

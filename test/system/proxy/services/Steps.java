@@ -160,6 +160,16 @@ public class Steps {
     return registration;
   }
 
+  /** Stands where Spring Security's chain does, and refuses every request as that refuses a stranger's. */
+  @Bean
+  static FilterRegistrationBean<Filter> loginFilter() {
+    var registration = new FilterRegistrationBean<Filter>((request, response, chain) ->
+        ((HttpServletResponse) response).sendError(401));
+    registration.addUrlPatterns("/private");
+    registration.setOrder(-100);
+    return registration;
+  }
+
   @Controller
   static class Shop {
     static final TransactionDefinition NESTED =
@@ -268,6 +278,7 @@ public class Steps {
       switch (words[0]) {
         case "CALL" -> call(HttpMethod.POST, words[1]);
         case "PUT" -> call(HttpMethod.PUT, words[1]);
+        case "OUTSIDE" -> Nemcon.outside(() -> call(HttpMethod.POST, words[1].substring("CALL ".length())));
         case "UNKNOWN" ->
             CompletableFuture.runAsync(() -> call(HttpMethod.POST, words[1].substring("CALL ".length()))).join();
         case "BEGIN" -> open.push(transactions.getTransaction(NESTED));
@@ -275,6 +286,7 @@ public class Steps {
         case "ROLLBACK" -> transactions.rollback(open.pop());
         case "READ" -> jdbc.queryForList("SELECT * FROM " + words[1] + " WHERE ?", true);
         case "STATUS" -> response.setStatus(Integer.parseInt(words[1]));
+        case "ANSWER" -> response.getOutputStream().write(words[1].getBytes());
         case "REDIRECT" -> response.sendRedirect("/shop");
         case "SEE_OTHER" -> response.sendRedirect("/shop", 303);
         case "ERROR" -> throw new ResponseStatusException(HttpStatusCode.valueOf(Integer.parseInt(words[1])));

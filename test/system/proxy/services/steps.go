@@ -43,11 +43,15 @@ func runStep(tx *gorm.DB, response http.ResponseWriter, request *http.Request, s
 		return call(request.Context(), http.MethodPost, rest)
 	case "PUT":
 		return call(request.Context(), http.MethodPut, rest)
+	case "OUTSIDE":
+		return call(nemcon.Outside(request.Context()), http.MethodPost, strings.TrimPrefix(rest, "CALL "))
 	case "UNKNOWN":
 		return call(context.Background(), http.MethodPost, strings.TrimPrefix(rest, "CALL "))
 	case "STATUS":
 		status, _ := strconv.Atoi(rest)
 		response.WriteHeader(status)
+	case "ANSWER":
+		fmt.Fprint(response, rest)
 	case "REFUSE":
 		nemcon.SetRollbackOnly(request.Context())
 		http.Redirect(response, request, "/shop", http.StatusFound)
@@ -126,7 +130,11 @@ func main() {
 	}
 	pool, unopened := sql.Open(driver, address)
 	pool.SetMaxIdleConns(10)
-	enlisted := nemcon.Enlist(pool)
+	var options []nemcon.Option
+	if os.Getenv("NEMCON_ONESNAPSHOT") != "" {
+		options = append(options, nemcon.WithOneSnapshot())
+	}
+	enlisted := nemcon.Enlist(pool, options...)
 	dialect := postgres.New(postgres.Config{Conn: enlisted})
 	if driver == "mysql" {
 		dialect = mysql.New(mysql.Config{Conn: enlisted})

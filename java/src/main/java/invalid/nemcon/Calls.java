@@ -1,6 +1,7 @@
 package invalid.nemcon;
 
 import java.net.URI;
+import java.util.Objects;
 import java.util.Set;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpMethod;
@@ -8,7 +9,6 @@ import org.springframework.http.HttpMethod;
 /** The rules for a request's calls, which are the same for all HTTP clients. */
 final class Calls {
   private static final Set<String> LOOPBACK = Set.of("127.0.0.1", "localhost", "[::1]");
-  private static final Set<HttpMethod> READING_METHODS = Set.of(HttpMethod.GET, HttpMethod.HEAD);
 
   private Calls() {}
 
@@ -20,8 +20,19 @@ final class Calls {
   }
 
   static void noteCall(Scope scope, HttpMethod method, URI target) {
-    if (scope.part() != null && mayChangeService(method, target)) {
-      scope.part().noteCall();
+    var part = scope.part();
+    if (part == null || Middleware.SAFE_METHODS.contains(method.name())) {
+      return;
+    }
+    // The sidecar takes calls to other services on loopback.
+    var isLoopback = target.getHost() != null && LOOPBACK.contains(target.getHost());
+    if (isLoopback) {
+      part.noteCall();
+    }
+    if (!isLoopback || !part.isCallPort(target.getPort())) {
+      // The path and the user may be secrets.
+      var address = Objects.toString(target.getRawAuthority(), "").replaceFirst(".*@", "");
+      part.noteLasting(method.name() + " " + target.getScheme() + "://" + address);
     }
   }
 
@@ -31,11 +42,5 @@ final class Calls {
     if (scope.part() != null && failure != null) {
       scope.part().fail(new Failure(500, failure));
     }
-  }
-
-  /** The sidecar takes calls to other services on loopback. */
-  private static boolean mayChangeService(HttpMethod method, URI target) {
-    var host = target.getHost();
-    return host != null && LOOPBACK.contains(host) && !READING_METHODS.contains(method);
   }
 }

@@ -81,6 +81,9 @@ final class LoanedStatement implements InvocationHandler {
   }
 
   private Object execute(Invocation call, Sql text) throws Throwable {
+    for (var sql : texts) {
+      part.checkSnapshot(sql);
+    }
     loan.begin();
     var hasSucceeded = false;
     try {

@@ -9,6 +9,7 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.sql.SQLException;
+import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -20,10 +21,11 @@ import org.apache.commons.logging.LogFactory;
  * part is prepared.
  */
 final class Middleware implements Filter {
+  static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
+
   private static final Log LOG = LogFactory.getLog(Middleware.class);
   private static final String LIBRARY = "nemcon-spring-boot-starter/0.24.0";
   private static final Pattern TRANSACTION_CONTEXT = Pattern.compile("[0-9a-f]{32}|unproxied");
-  private static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
   private static final String BYPASSED_PROXY =
       "This call is made within a transaction, and has no ticket, so it would commit alone. Send it"
           + " to a --call port of the caller's sidecar, or give it the context none.";
@@ -61,8 +63,12 @@ final class Middleware implements Filter {
     var ticket = request.getHeader("Nemcon-Ticket");
     var context = Objects.requireNonNullElse(request.getHeader(Scope.CONTEXT_HEADER), "");
     var hasContext = !context.isEmpty() && !context.equals(Scope.OUTSIDE.context());
-    if (ticket != null) {
-      var part = new Part(application, ticket, new Sessions(request));
+    if ("probe".equals(ticket)) {
+      // By this ticket a caller learns that the service joins.
+      new Failure(400, "TICKET_REFUSED This is no ticket.").answer(response);
+    } else if (ticket != null) {
+      var ports = Objects.requireNonNullElse(request.getHeader("Nemcon-Call-Ports"), "");
+      var part = new Part(application, ticket, new Sessions(request), List.of(ports.split(", *")));
       serveJoined(
           new Scope(hasContext ? context : Scope.UNPROXIED, part), request, response, chain);
     } else if (hasBypassedProxy(context, request)) {
@@ -103,6 +109,9 @@ final class Middleware implements Filter {
       failure.answer(response);
     }
     response.setHeader("Nemcon-Library", LIBRARY);
+    if (part.lastingCall() != null) {
+      response.setHeader("Nemcon-Once", part.lastingCall());
+    }
     if (!part.effects().isEmpty()) {
       var status = failure == null ? held.getStatus() : failure.status();
       lateWork.runAfterResponse(request, response, status, part.effects().announce(sidecar));
@@ -135,6 +144,9 @@ final class Middleware implements Filter {
       serve(scope, request, response, chain);
       if (response.getResponse().isCommitted()) {
         throw part.refuse("The response was sent past the filter's wrapper.");
+      }
+      if (Graphql.hasErrors(response.getContentAsByteArray())) {
+        part.noteException();
       }
       part.finish(response.getStatus());
       return false;

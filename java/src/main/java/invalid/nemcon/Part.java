@@ -3,6 +3,9 @@ package invalid.nemcon;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
@@ -15,7 +18,9 @@ final class Part {
   private final JoiningDataSource source;
   private final String ticket;
   private final Sessions sessions;
+  private final List<String> callPorts;
   private final Effects effects;
+  private final AtomicReference<String> lastingCall = new AtomicReference<>();
   private final AtomicReference<Failure> failure = new AtomicReference<>();
   private final AtomicInteger calls = new AtomicInteger();
   private volatile boolean isRollbackOnly;
@@ -23,6 +28,13 @@ final class Part {
   private boolean hasThrown;
   private boolean hasReadWithoutLock;
   private boolean isJoined;
+
+  /** The tables into which the request has inserted on its one snapshot. */
+  private final Set<String> inserted = new HashSet<>();
+
+  /** Whether a local transaction that has ended has inserted such a row. */
+  private boolean followsInsert;
+
   private boolean isPrepared;
   private boolean isClosed;
   private DataSource route;
@@ -31,7 +43,8 @@ final class Part {
   /** The loan whose local transaction is open. */
   private LoanedConnection holder;
 
-  Part(ApplicationBeans application, String ticket, Sessions sessions) {
+  Part(ApplicationBeans application, String ticket, Sessions sessions, List<String> callPorts) {
+    this.callPorts = callPorts;
     this.application = application;
     this.ticket = ticket;
     this.sessions = sessions;
@@ -77,6 +90,20 @@ final class Part {
     hasThrown = true;
   }
 
+  /** Whether the sidecar gives a call to this port on loopback its ticket. */
+  boolean isCallPort(int port) {
+    return callPorts.contains(Integer.toString(port));
+  }
+
+  void noteLasting(String call) {
+    lastingCall.compareAndSet(null, call);
+  }
+
+  /** Returns the first call that no rollback undoes, for the header Nemcon-Once, or null. */
+  String lastingCall() {
+    return lastingCall.get();
+  }
+
   int callCount() {
     return calls.get();
   }
@@ -113,6 +140,10 @@ final class Part {
 
   void noteRun(Sql sql) {
     hasReadWithoutLock |= sql.readsData();
+    var hasOneSnapshot = database.isolation() > Connection.TRANSACTION_READ_COMMITTED;
+    if (sql.inserts() && hasOneSnapshot && !application.settings().oneSnapshot()) {
+      inserted.addAll(sql.tables().writes());
+    }
   }
 
   /** Whether the statement may write back a value that the request has read. */
@@ -139,6 +170,16 @@ final class Part {
     }
   }
 
+  /** Without a ticket, each local transaction would have a snapshot of its own. */
+  void checkSnapshot(Sql sql) throws SQLException {
+    if (followsInsert && sql.readsData() && !inserted.containsAll(sql.tables().reads())) {
+      throw refuse(
+          "The request reads after an INSERT that may serve as a lock, but its snapshot is older"
+              + " than that row. Use the isolation level read committed, or set"
+              + " nemcon.one-snapshot.");
+    }
+  }
+
   Connection lend() throws SQLException {
     return lend(!TransactionSynchronizationManager.isSynchronizationActive());
   }
@@ -156,6 +197,7 @@ final class Part {
   /** Takes the loan whose local transaction begins, or null when that has ended. */
   void setHolder(LoanedConnection loan) {
     holder = loan;
+    followsInsert = !inserted.isEmpty();
   }
 
   /**

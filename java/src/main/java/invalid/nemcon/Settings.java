@@ -9,9 +9,10 @@ import org.springframework.core.env.Environment;
  *
  * @param dataSource the name of the bean that joins
  * @param guard whether a write that may lose an update is a conflict
+ * @param oneSnapshot whether a request above read committed may read its snapshot after an INSERT
  * @param url the sidecar's HTTP API, or null
  */
-record Settings(String dataSource, boolean guard, URI url) {
+record Settings(String dataSource, boolean guard, boolean oneSnapshot, URI url) {
   static Settings of(Environment environment) {
     var binder = Binder.get(environment);
     var url = binder.bind("nemcon.url", URI.class).orElse(null);
@@ -24,6 +25,7 @@ record Settings(String dataSource, boolean guard, URI url) {
     return new Settings(
         binder.bind("nemcon.data-source", String.class).orElse("dataSource"),
         binder.bind("nemcon.guard", Boolean.class).orElse(true),
+        binder.bind("nemcon.one-snapshot", Boolean.class).orElse(false),
         url);
   }
 }

@@ -17,6 +17,7 @@ final class Sql {
   private String unsupported;
   private boolean setsLockTimeout;
   private boolean locksTable;
+  private boolean inserts;
 
   private Sql(List<List<Token>> statements) {
     tables = Tables.of(statements);
@@ -24,6 +25,7 @@ final class Sql {
     for (var statement : statements) {
       readCommand(statement);
       readFunctions(statement);
+      inserts |= statement.stream().anyMatch(token -> token.isWord("insert"));
     }
   }
 
@@ -75,6 +77,10 @@ final class Sql {
 
   boolean locksTable() {
     return locksTable;
+  }
+
+  boolean inserts() {
+    return inserts;
   }
 
   List<String> savepointsSet() {
