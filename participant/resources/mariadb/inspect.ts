@@ -117,7 +117,7 @@ export function findingsIn(variables: Variables): Finding[] {
     ],
     [
       "durability",
-      "warning",
+      "failed",
       !isMysql(variables) && release >= 110_200 && !oldModes.includes(LOCKING_COPIES),
       `From MariaDB 11.2 on, an ALTER TABLE that copies a table or a partition can lose the rows of a prepared branch whose session has ended. Run SET GLOBAL old_mode = '${[...oldModes, LOCKING_COPIES].join(",")}', and put that into the server's configuration (docs/use/databases.md#online-schema-changes-in-mariadb).`,
     ],
@@ -195,11 +195,11 @@ export async function rightsOf(run: RunStatements, variables: Variables): Promis
   }
   if ((await failureOf(lockWaitsOf(onMysql), "SELECT count(*) FROM information_schema.innodb_trx")) !== null) {
     const more = onMysql ? ` GRANT SELECT ON performance_schema.data_lock_waits TO ${user};` : "";
-    const loss = onMysql
-      ? ""
-      : " After a restart or a lost connection, another user's online ALTER TABLE can lose the rows of a prepared branch, since the participant can't see that statement.";
-    const detail = `Deadlocks over several databases last for times.lockWaitMs, since the server does not tell who waits for whom.${loss} Let an administrator run: GRANT PROCESS ON *.* TO ${user};${more}`;
-    findings.push({ name: "rights", verdict: "warning", detail });
+    const harm = onMysql
+      ? "Deadlocks over several databases last for times.lockWaitMs, since the server does not tell who waits for whom."
+      : "Another user's online ALTER TABLE could lose the rows of a prepared branch, since the participant can't see that statement.";
+    const detail = `${harm} Let an administrator run: GRANT PROCESS ON *.* TO ${user};${more}`;
+    findings.push({ name: "rights", verdict: onMysql ? "warning" : "failed", detail });
   }
   if ((await failureOf(sharedVariableOf(onMysql))) !== null) {
     const mend = onMysql
@@ -213,7 +213,7 @@ export async function rightsOf(run: RunStatements, variables: Variables): Promis
     .filter(([, engine]) => engine !== "InnoDB" && engine !== "SEQUENCE")
     .map(([name]) => String(name));
   if (unsafe.length > 0) {
-    const detail = `Changes to ${unsafe.join(", ")} are not atomic: only tables with ENGINE = InnoDB can be rolled back.`;
+    const detail = `Transactions are refused writes to ${unsafe.join(", ")}: only tables with ENGINE = InnoDB can be rolled back.`;
     findings.push({ name: "settings", verdict: "warning", detail });
   }
   return findings;

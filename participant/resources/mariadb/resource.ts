@@ -26,6 +26,7 @@ import { connect, type SessionFacts } from "./session.ts";
 import { translatorFor } from "./statements.ts";
 import { fenceOf } from "./ticket-script.ts";
 import { MysqlTickets } from "./tickets.ts";
+import { UnsafeTables } from "./unsafe-tables.ts";
 
 /** nemcon's own statements mean the same under any settings of the server. */
 const OWN_SETTINGS = [
@@ -74,6 +75,7 @@ export function mariadbServer(options: SqlServerOptions): SqlServer {
     ];
   };
   const tickets = new MysqlTickets(options, () => latest.isMysql);
+  const unsafeTables = new UnsafeTables();
   return {
     tickets,
     reports: {
@@ -98,6 +100,7 @@ export function mariadbServer(options: SqlServerOptions): SqlServer {
     guard: (write, conflict) => guardOf(write, mysql(callers.sqlMode), latest.isMysql, conflict),
     translate: (operation, purpose, level = usualLevel) =>
       callers.translate(operation, purpose === "branches" && level === "read committed"),
+    checkWrites: (operations, run) => unsafeTables.check(operations, mysql(callers.sqlMode), run),
     inspect: async (run) => {
       if (!callers.isKnown)
         callers = { sqlMode: latest.sqlMode, translate: translatorFor(latest.sqlMode), isKnown: true };
@@ -118,6 +121,7 @@ export function mariadbServer(options: SqlServerOptions): SqlServer {
       if (rows.length === 0) await run(...TABLES.map((text) => statement(text)));
       await branches.setUp(run);
       await tickets.setUp(run);
+      await unsafeTables.look(run);
     },
     lock: async (run, name) => (await run(statement(`SELECT GET_LOCK(${lockOf(name)}, 0)`))).rows[0]?.[0] === 1n,
     // This is the last query of a new session before its first branch, and leaves FOUND_ROWS() at 0.

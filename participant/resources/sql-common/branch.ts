@@ -140,10 +140,12 @@ export class SqlBranch implements LockHolder {
    * first call, so that call can run again on a newer snapshot.
    */
   private async runUntilTaken(call: DatabaseCall): Promise<OperationResult[]> {
-    const { lockWaitMs } = this.setting;
+    const { lockWaitMs, server, ownership } = this.setting;
     const operations = this.withoutBegin(call);
     await this.enlisted.note(operations, () => this.rollBackReads());
     let statements = operations.map((operation) => this.enlisted.translate(operation));
+    const checking = server.checkWrites?.(operations, (...own) => ownership.run(...own));
+    if (checking) await checking;
     const acts = statements.flatMap(({ savepoint }) => savepoint ?? []);
     const savepoints = savepointsAfter(this.callersSavepoints, acts, call.ownChanges ?? { before: 0, after: 0 });
     const isFirst = this.state === "none";

@@ -186,7 +186,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     await server.setUp(run);
     await ask("INSERT INTO nemcon_nodes VALUES ('format', '', 2)");
     await expect(ownership.check()).rejects.toMatchObject({ reason: "JOURNAL_FORMAT" });
-    expect(warnings.join()).toContain("visit are not atomic");
+    expect(warnings.join()).toContain("refused writes to visit");
     expect(warnings.join()).not.toContain("nemcon's tables");
   });
 });

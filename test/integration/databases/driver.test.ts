@@ -93,6 +93,7 @@ for (const kind of allServerKinds)
       await server.sql(
         "",
         "CREATE USER tenant",
+        ...(kind === "mariadb" ? ["GRANT PROCESS ON *.* TO tenant"] : []),
         ...(kind === "mysql" ? ["GRANT XA_RECOVER_ADMIN ON *.* TO tenant"] : []),
       );
     });

@@ -49,7 +49,7 @@ for (const kind of serverKinds)
       const cluster = await ExternalCluster.start();
       const { client } = cluster;
       if (kind === "mariadb")
-        await server.sql("", "CREATE USER app", "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE ON *.* TO app");
+        await server.sql("", "CREATE USER app", "GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, PROCESS ON *.* TO app");
       const bank = await cluster.bank(server, "a", (name) =>
         kind === "mariadb" ? { database: server.urlOf(name, "app") } : {},
       );

@@ -29,7 +29,7 @@ for (const kind of serverKinds)
       const cluster = await ExternalCluster.start();
       const role = isPostgres
         ? ["CREATE ROLE plain LOGIN", "ALTER DATABASE shop OWNER TO plain"]
-        : ["CREATE USER plain", "GRANT ALL ON shop.* TO plain"];
+        : ["CREATE USER plain", "GRANT ALL ON shop.* TO plain", "GRANT PROCESS ON *.* TO plain"];
       await server.create("shop", ...role);
       await cluster.serve("a", { database: server.urlOf("shop", "plain"), connections: "4" });
       await cluster.bank(server, "administrator");

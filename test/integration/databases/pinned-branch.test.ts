@@ -51,38 +51,64 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     expect(await bank.balances()).toEqual([105, 101]);
   });
 
-  test.each(["with_process", "without_process"])(
-    "a branch in doubt keeps even a needed connection while a schema change of another user waits for it, as the user %s",
-    async (user) => {
-      const cluster = await ExternalCluster.start();
-      await server.sql("", "TRUNCATE mysql.general_log");
-      const bank = await cluster.bank(server, "a", (name) => ({
-        database: server.urlOf(name, user),
-        connections: "1",
-      }));
-      const vote = Promise.withResolvers<{ vote: string }>();
-      (await cluster.application("slow")).vote = () => vote.promise;
-      const tx = await cluster.client.begin();
-      await tx.on("a").sql(ADD, [5, 1]);
-      await tx.on("slow").call("wait");
-      const rebuilt = bank.sql("ALTER TABLE account FORCE");
-      const state = "SELECT state FROM information_schema.processlist WHERE info LIKE 'ALTER%'";
-      const waits = async () => String(await bank.sql(state)) === "Waiting for table metadata lock";
-      await until("the change waits for the branch", waits);
-      const outcome = tx.commit();
-      const next = cluster.client.submit({ branches: [{ participant: "a", operations: [{ sql: "SELECT 2" }] }] });
-      const looks =
-        "SELECT 1 FROM mysql.general_log WHERE argument LIKE 'SELECT count(*) FROM information_schema.innodb_buffer%'";
-      await until(
-        "the participant has looked twice",
-        async () => (await bank.sql(looks)).length >= 2 || !(await waits()),
-      );
-      const hasKept = await waits();
-      vote.resolve({ vote: "yes" });
-      await Promise.all([rebuilt, next]);
-      expect([hasKept, (await outcome).kind, await bank.balances()]).toEqual([true, "committed", [105, 100]]);
-    },
-  );
+  test("a participant whose user lacks PROCESS runs no statement, and names the grant", async () => {
+    const cluster = await ExternalCluster.start();
+    await server.create("bank_blind");
+    await cluster.serve("a", { database: server.urlOf("bank_blind", "without_process") });
+    await expect(cluster.rows("a", "SELECT 1")).rejects.toThrow("GRANT PROCESS ON *.* TO 'without_process'");
+  });
+
+  test("a write to a table that can't roll back is refused before it runs, also by a trigger", async () => {
+    const cluster = await ExternalCluster.start();
+    const bank = await cluster.bank(server, "a");
+    await bank.sql(
+      "CREATE TABLE Legacy (n INT) ENGINE = MyISAM",
+      "CREATE TABLE audited (n INT)",
+      "CREATE TRIGGER audit AFTER INSERT ON audited FOR EACH ROW BEGIN INSERT IGNORE INTO `Legacy` VALUES (1); END",
+    );
+    const submit = (sql: string) => cluster.client.submit({ branches: [{ participant: "a", operations: [{ sql }] }] });
+    for (const table of ["Legacy", "audited"])
+      expect(await submit(`INSERT INTO ${table} VALUES (1)`)).toMatchObject({
+        reason: "STATEMENT_REFUSED",
+        detail: expect.stringContaining("ENGINE = InnoDB") as string,
+      });
+    expect([await bank.sql("SELECT n FROM Legacy"), (await submit("SELECT n FROM Legacy")).kind]).toEqual([
+      [],
+      "committed",
+    ]);
+    await bank.sql("ALTER TABLE Legacy ENGINE = InnoDB");
+    expect((await submit("INSERT INTO audited VALUES (1)")).kind).toBe("committed");
+  });
+
+  test("a branch in doubt keeps even a needed connection while a schema change of another user waits for it", async () => {
+    const cluster = await ExternalCluster.start();
+    await server.sql("", "TRUNCATE mysql.general_log");
+    const bank = await cluster.bank(server, "a", (name) => ({
+      database: server.urlOf(name, "with_process"),
+      connections: "1",
+    }));
+    const vote = Promise.withResolvers<{ vote: string }>();
+    (await cluster.application("slow")).vote = () => vote.promise;
+    const tx = await cluster.client.begin();
+    await tx.on("a").sql(ADD, [5, 1]);
+    await tx.on("slow").call("wait");
+    const rebuilt = bank.sql("ALTER TABLE account FORCE");
+    const state = "SELECT state FROM information_schema.processlist WHERE info LIKE 'ALTER%'";
+    const waits = async () => String(await bank.sql(state)) === "Waiting for table metadata lock";
+    await until("the change waits for the branch", waits);
+    const outcome = tx.commit();
+    const next = cluster.client.submit({ branches: [{ participant: "a", operations: [{ sql: "SELECT 2" }] }] });
+    const looks =
+      "SELECT 1 FROM mysql.general_log WHERE argument LIKE 'SELECT count(*) FROM information_schema.innodb_buffer%'";
+    await until(
+      "the participant has looked twice",
+      async () => (await bank.sql(looks)).length >= 2 || !(await waits()),
+    );
+    const hasKept = await waits();
+    vote.resolve({ vote: "yes" });
+    await Promise.all([rebuilt, next]);
+    expect([hasKept, (await outcome).kind, await bank.balances()]).toEqual([true, "committed", [105, 100]]);
+  });
 
   /** Stops a participant while a schema change waits for its prepared branch, and starts it again after the decision. */
   async function restartDuring(change: string, { user = "with_process", vote = "yes", waitSeconds = 3600 } = {}) {
@@ -116,12 +142,12 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
   }
 
   test.each([
-    ["OPTIMIZE TABLE account", "with_process"],
-    ["/* migration 7 */ create index richest on account (balance)", "with_process"],
-    ["ALTER TABLE account MODIFY id BIGINT", "with_process"],
-    ["ALTER TABLE account FORCE", "without_process"],
-  ])("%s loses no commit of a participant that restarts, as the user %s", async (change, user) => {
-    expect(await restartDuring(change, { user, waitSeconds: 3 })).toMatchObject({
+    "OPTIMIZE TABLE account",
+    "/* migration 7 */ create index richest on account (balance)",
+    "ALTER TABLE account MODIFY id BIGINT",
+    "ALTER TABLE account FORCE",
+  ])("%s loses no commit of a participant that restarts", async (change) => {
+    expect(await restartDuring(change, { waitSeconds: 3 })).toMatchObject({
       outcome: "committed",
       balances: [105, 100, 7],
     });

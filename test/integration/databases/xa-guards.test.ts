@@ -174,14 +174,16 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
       "GRANT SELECT ON granted.* TO eve",
     );
     const { server } = participantAt(database.urlOf("granted", "eve"));
-    const { run } = await sessionOf(server);
+    let { run } = await sessionOf(server);
     const detailsOf = async (wanted: string) =>
       (await server.inspect(run)).findings.filter(({ verdict }) => verdict === wanted).map(({ detail }) => detail);
-    const [remedy = ""] = await detailsOf("failed");
+    const remedy = (await detailsOf("failed")).join(" ");
+    expect(remedy).toContain("GRANT PROCESS");
     await database.sql("granted", ...(remedy.match(/(CREATE|GRANT) [^;]*/g) ?? []));
+    // A session keeps the global rights with which it has begun.
+    ({ run } = await sessionOf(server));
     await server.setUp(run);
     expect(await detailsOf("failed")).toEqual([]);
-    expect((await detailsOf("warning")).join()).toContain("GRANT PROCESS");
     for (const right of [
       "INSERT ON nemcon_marks",
       "DELETE ON nemcon_marks",
@@ -257,7 +259,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
     const warningsIn = async (name: string) => {
       const { server, run } = await participant({ name });
       return (await server.inspect(run)).findings.flatMap(
-        ({ detail }) => /^Changes to (.*) are not/.exec(detail)?.[1] ?? [],
+        ({ detail }) => /refused writes to (.*): only/.exec(detail)?.[1] ?? [],
       );
     };
     expect([await warningsIn("shop"), await warningsIn("copy")]).toEqual([[], ["visit"]]);

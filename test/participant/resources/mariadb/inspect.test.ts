@@ -11,7 +11,7 @@ test.each<[Variables, string]>([
   [{ version: "8.0.29" }, "version failed"],
   [{ version: "8.0.30" }, ""],
   [{ version: "26.7.0" }, ""],
-  [{ version: "11.2.0-MariaDB" }, "durability warning"],
+  [{ version: "11.2.0-MariaDB" }, "durability failed"],
   [{ version: "11.2.0-MariaDB", old_mode: "UTF8_IS_UTF8MB3,LOCK_ALTER_TABLE_COPY" }, ""],
   [{ wsrep_on: "ON" }, "prepared transactions failed"],
   [{ binlog_format: "STATEMENT" }, "settings failed"],
