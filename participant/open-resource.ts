@@ -143,6 +143,8 @@ function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantCo
     new StatementWatch({ warnMs: Math.min(WARN_MS, times.statementMs / 2), limitMs: times.statementMs }),
   );
   try {
+    const missing = missingSettings(file, config);
+    if (missing.length > 0) throw new Error(`its schema depends on a pragma. ${missing.join(" ").replace(/\.$/, "")}`);
     // The driver's default is ON. Rows are written one by one, so a parent may be deleted before it is inserted again.
     journal.database.pragma("foreign_keys = OFF");
     const resource = openSqliteResource({
@@ -159,7 +161,6 @@ function openEmbedded({ journal, log, closing }: NodeHost, config: ParticipantCo
       ...hooks,
     });
     journal.setGuard(resource.guard);
-    for (const warning of missingSettings(file, config)) log.warn(warning);
     for (const warning of parts === "allowed" ? partWarnings(file) : []) log.warn(warning);
     closing({
       close: () => {

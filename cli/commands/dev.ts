@@ -19,6 +19,8 @@ interface DevOptions {
   readonly directory?: string;
   readonly participants: number;
   readonly participant?: readonly OwnParticipant[];
+  readonly recursiveTriggers?: "on" | "off";
+  readonly foreignKeys?: "on" | "off";
   readonly acceptors: number;
   readonly coordinators: number;
   readonly port: number;
@@ -47,6 +49,10 @@ export function define(command: Command, shell: Shell): void {
       "your own participant instead of the banks: a .sql file with a schema, a database file, or an address like postgres://…; repeat it for several",
       ownParticipant,
     )
+    .addOption(
+      new Option("--recursive-triggers <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]),
+    )
+    .addOption(new Option("--foreign-keys <setting>", "for SQLite files: as for nemcon serve").choices(["on", "off"]))
     .option("--acceptors <number>", "how many acceptors: 1, 3 or 5, or 0 for none", count, 3)
     .option("--coordinators <number>", "how many coordinators", count, 2)
     .option(
@@ -121,10 +127,16 @@ async function dev(options: DevOptions, isCountGiven: boolean, shell: Shell): Pr
     );
   const events = supervisorNotes(output);
   const page = options.once === true ? null : await DevPage.prepare(layout, first);
+  const { recursiveTriggers, foreignKeys } = options;
+  const pragmas = [
+    ...(recursiveTriggers === undefined ? [] : ["--recursive-triggers", recursiveTriggers]),
+    ...(foreignKeys === undefined ? [] : ["--foreign-keys", foreignKeys]),
+  ];
   const start = async () => {
     const started = await startCluster(layout, options.allowUnsafe === true, events, signal, (name) => [
       ...(page?.argumentsFor(name) ?? []),
       ...(layout.coordinators.some((each) => each.name === name) ? forCoordinators : []),
+      ...(layout.participants.some((each) => each.name === name) ? pragmas : []),
     ]);
     await linked(layout, signal);
     return started;

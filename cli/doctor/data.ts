@@ -127,7 +127,7 @@ export async function checkDatabase(database: string, settings: SqliteSettings =
     return [
       ...folder,
       journal,
-      ...missing.map((detail) => warning("settings", detail)),
+      ...missing.map((detail) => failed("settings", detail, exit.configuration)),
       ...ofParts.map((detail) => warning("parts", detail)),
     ];
   } catch (error) {

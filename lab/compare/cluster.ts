@@ -239,6 +239,8 @@ export async function openCluster(options: ComparedClusterOptions, signal: Abort
     `--fault-links-through=${through.get(name)}`,
     ...(name === struck ? [`--fault-slow-writes=${join(layout.directory, SLOW_WRITES)}`] : []),
     ...(participants.has(name) ? [`--connections=${CONNECTIONS * options.protocols.length}`] : []),
+    // A workload's schema may depend on these, and no application has the files open with other pragmas.
+    ...(participants.has(name) ? ["--recursive-triggers=off", "--foreign-keys=on"] : []),
     ...timeoutFlags(
       options.timeouts,
       isAcceptor.has(name) ? "acceptor" : participants.has(name) ? "participant" : "coordinator",

@@ -195,10 +195,10 @@ export const participantSchema = z
         "For SQLite: what happens when another program writes to rows that a prepared transaction has locked. With refused, triggers on the application's tables reject the write. With detected, the write succeeds and raises an alarm, and the transaction may lose atomicity (docs/use/sqlite.md).",
       ),
     recursiveTriggers: pragma(
-      "For SQLite: the pragma recursive_triggers of the application's connections, under which branches then run. If it is unset, it is on, but no trigger fires again for the row that it is running for (docs/use/sqlite.md).",
+      "For SQLite: the pragma recursive_triggers of the application's connections, under which branches then run. It is required if the schema has a trigger on DELETE, or one that can fire itself (docs/use/sqlite.md).",
     ),
     foreignKeys: pragma(
-      "For SQLite: the pragma foreign_keys of the application's connections. If it is unset, it is on.",
+      "For SQLite: the pragma foreign_keys of the application's connections. If it is unset, it is on. Without parts it is required if a foreign key has an action, such as ON DELETE CASCADE.",
     ),
     parts,
     outbox,

@@ -115,13 +115,16 @@ describe("a journal", () => {
   });
 });
 
-test("the flags that a warning about a SQLite file names end that warning", async () => {
+test("the flags that a failure about a SQLite file names end that failure", async () => {
   const file = join(freshDirectory(), "shop.db");
   const schema = `CREATE TABLE t (id PRIMARY KEY, up REFERENCES t ON DELETE CASCADE);
     CREATE TRIGGER gone AFTER DELETE ON t BEGIN SELECT 1; END`;
   new SqliteDatabase(file).exec(schema).close();
   const warnings = async (...flags: string[]) =>
     (await report(`shop=${file}`, ...flags)).checks.filter(({ name }) => name === "shop: settings");
+  expect((await warnings()).map(({ verdict }) => verdict)).toEqual(["failed", "failed"]);
+  const started = await nemcon(["serve", `shop=${file}`, "--listen", "127.0.0.1:0", "--directory", freshDirectory()]);
+  expect(started).toMatchObject({ code: 78, stderr: expect.stringMatching(/--recursive-triggers.*--foreign-keys/) });
   const flags = (await warnings()).flatMap(({ detail }) => /(--[a-z-]+) (on|off)/.exec(detail)!.slice(1));
   expect(flags).toEqual(["--recursive-triggers", "off", "--foreign-keys", "on"]);
   expect(await warnings(...flags)).toEqual([]);

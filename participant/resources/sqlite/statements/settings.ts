@@ -57,25 +57,25 @@ export function checkPragmas(
     );
 }
 
-/** @returns a warning for each setting that is not given, although the file's schema behaves differently without it */
+/** @returns a refusal for each setting that is not given, although the file's schema behaves differently without it */
 export function missingSettings(file: string, settings: SqliteSettings): string[] {
   const db = new SqliteDatabase(file, { readonly: true });
   try {
-    const warnings: string[] = [];
+    const refusals: string[] = [];
     const triggers = isSet(settings.recursiveTriggers) ? [] : recursiveTriggersIn(db, readSchema(db));
     if (triggers.length > 0)
-      warnings.push(
-        `Set the participant's recursiveTriggers to what the application's connections have: --recursive-triggers off is SQLite's default. Without the setting, a branch fires these triggers from within themselves, or for rows that REPLACE deletes: ${listOf(triggers)}.`,
+      refusals.push(
+        `Set the participant's recursiveTriggers to what the application's connections have: --recursive-triggers off is SQLite's default. Without the setting, a branch would fire these triggers from within themselves, or for rows that REPLACE deletes: ${listOf(triggers)}.`,
       );
     const children =
       isSet(settings.foreignKeys) || settings.parts === "allowed"
         ? []
         : db.prepare<[], string>(CASCADING).pluck().all();
     if (children.length > 0)
-      warnings.push(
-        `Set the participant's foreignKeys to what the application's connections have: --foreign-keys on or off. Without the setting, a branch runs the ON DELETE and ON UPDATE actions of these tables, which SQLite by default does not: ${listOf(children)}.`,
+      refusals.push(
+        `Set the participant's foreignKeys to what the application's connections have: --foreign-keys on or off. Without the setting, a branch would run the ON DELETE and ON UPDATE actions of these tables, which SQLite by default does not: ${listOf(children)}.`,
       );
-    return warnings;
+    return refusals;
   } finally {
     db.close();
   }
