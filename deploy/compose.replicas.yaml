@@ -19,7 +19,7 @@ x-container: &container
 x-coordinator: &coordinator
   <<: *container
   environment:
-    NEMCON_JOURNAL: postgres://postgres:example@postgres:5432/journal
+    NEMCON_JOURNAL: postgres://postgres:example@postgres:5432/journal?sslmode=disable
     NEMCON_DIRECTORY: /data/journal
     NEMCON_TLS_CERTIFICATE: /tls/certs/coordinator.pem
     NEMCON_TLS_KEY: /tls/certs/coordinator.key
@@ -31,7 +31,7 @@ x-participant: &participant
   <<: *container
   environment:
     NEMCON_NODE: orders
-    NEMCON_DATABASE: postgres://postgres:example@postgres:5432/orders
+    NEMCON_DATABASE: postgres://postgres:example@postgres:5432/orders?sslmode=disable
     NEMCON_JOURNAL: database
     NEMCON_DIRECTORY: /data/journal
     NEMCON_COORDINATORS: coordinator-a:7410,coordinator-b:7410

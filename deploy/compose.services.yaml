@@ -22,9 +22,9 @@ x-nemcon: &nemcon
   <<: *container
   command:
     - serve
-    - orders=postgres://postgres@postgres:5432/orders
-    - stock=postgres://postgres@postgres:5432/stock
-    - --journal=postgres://postgres@postgres:5432/journal
+    - orders=postgres://postgres@postgres:5432/orders?sslmode=disable
+    - stock=postgres://postgres@postgres:5432/stock?sslmode=disable
+    - --journal=postgres://postgres@postgres:5432/journal?sslmode=disable
     - --listen=0.0.0.0:7410
     - --directory=/data/journals
   volumes: ["certs:/tls:ro"]

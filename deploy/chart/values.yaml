@@ -13,6 +13,8 @@ journal: journal-database
 urlKey: url
 # A Secret with the authority of PostgreSQL's certificate. With one, nemcon demands TLS and checks the server's name.
 databaseAuthority: { secret: "", key: ca.crt }
+# PGSSLMODE without such a Secret: verify-full for a public authority, or disable. An address may also say it itself.
+databaseSslMode: ""
 
 certificates:
   # nemcon: a Job runs `nemcon certificates`. cert-manager: the issuer below signs them. secret: you bring the Secrets.

@@ -1,6 +1,6 @@
 # Coordinators, and an application with its participant, as replicas without disks. For Kubernetes 1.30 or later.
 # Push the image of ../Dockerfile, and name it under `images`. $JOURNAL_URL and $ORDERS_URL are postgres://… addresses of
-# two databases; the server of the second needs max_prepared_transactions above 0. In this folder:
+# two databases, each with its sslmode; the server of the second needs max_prepared_transactions above 0. In this folder:
 #
 #   psql "$ORDERS_URL" -c "CREATE TABLE orders (id uuid PRIMARY KEY)"
 #   nemcon certificates --directory certs --coordinators coordinator@coordinators.nemcon.svc --participants orders

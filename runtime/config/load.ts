@@ -5,6 +5,7 @@ import type { z } from "zod";
 import { NemconError } from "../errors/index.ts";
 import { isLoopback, parseAddress } from "./address.ts";
 import { readEnvironment, readFlags } from "./environment.ts";
+import { checkDatabaseTls } from "./database-tls.ts";
 import { noFaults, refuseReachableFaults, type Faults } from "./faults.ts";
 import { readConfigFile } from "./file.ts";
 import { withoutSecrets } from "../text/index.ts";
@@ -182,6 +183,10 @@ function finished<C extends Configs[Role]>(config: C, faults: Faults): C {
       `listen is ${config.listen}, which other machines may reach, and nothing protects it. ` +
         "Give the node a certificate (tls), or listen on 127.0.0.1 or [::1]; names other than localhost do not count as loopback.",
     );
+  if (config.plaintext === "refused") {
+    if ("database" in config) checkDatabaseTls("database", config.database);
+    if ("journal" in config) checkDatabaseTls("journal", config.journal);
+  }
   const paths = Object.entries(config)
     .filter(([name, value]) => pathKeys.includes(name) && value !== "" && !isUrl(String(value)))
     .map(([name, value]) => [name, resolve(String(value))] as const);

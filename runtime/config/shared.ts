@@ -119,7 +119,7 @@ export const callers = z
 export const plaintext = oneOf(["refused", "allowed"])
   .default("refused")
   .describe(
-    "Whether this node may talk to other machines without TLS. Allow it only where something else protects all connections, such as a service mesh.",
+    "Whether this node may talk to other machines without TLS, also to a database whose address says nothing about TLS. Allow it only where something else protects all connections, such as a service mesh.",
   );
 
 export const wal = z

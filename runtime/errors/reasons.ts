@@ -315,8 +315,9 @@ const table = {
   },
   ADDRESS_NOT_LOOPBACK: {
     meaning:
-      "The server is configured to listen on an address that other machines can reach, but it has no TLS certificate.",
-    remedy: "Give the server a certificate (docs/operate/deployment.md), or listen on 127.0.0.1 or [::1].",
+      "The server is configured to listen on an address that other machines can reach, but it has no TLS certificate; or the address of a database on another machine says nothing about TLS.",
+    remedy:
+      "Give the server a certificate (docs/operate/deployment.md), or listen on 127.0.0.1 or [::1]. Add sslmode to the database's address.",
     code: code.failedPrecondition,
     exit: exit.configuration,
     retryable: false,

@@ -11,7 +11,8 @@ const LOST_NODES = Number(process.argv[2] ?? 1);
 const KUBECTL = "kubectl --namespace shop";
 const SERVERS = "--selector app.kubernetes.io/name=nemcon";
 /** The only node has two processors. */
-const SMALL = "--set resources.requests.cpu=100m";
+/** The machine is small, and its PostgreSQL has no TLS at first. */
+const SMALL = "--set resources.requests.cpu=100m,databaseSslMode=disable";
 const UPGRADE = "helm upgrade nemcon deploy/chart --namespace shop --wait --reset-then-reuse-values";
 
 process.chdir("/root");
@@ -202,6 +203,7 @@ await test("the chart installs again over the same databases, with its user's ce
 await test("the manifests for kustomize take the chart's place", async (context) => {
   await run(`helm uninstall nemcon --namespace shop --wait; ${KUBECTL} delete deployment orders stock
     cd deploy/kubernetes/services; sed -i 's/newTag: latest/newTag: "1"/' kustomization.yaml
+    sed -i '/name: POD_IP,/{h;s/{.*/{ name: PGSSLMODE, value: disable }/;G}' nemcon.yaml
     sed -n 's/^#   //p' kustomization.yaml | bash -e`);
   for (const name of ["nemcon", "orders", "stock"]) await settled(name);
   report(context, await ordersDuring(() => setTimeout(1_000)));

@@ -77,7 +77,9 @@ await test("nemcon-serve.service", async () => {
     done
     psql -q postgres://orders:secret@127.0.0.1/orders -c "CREATE TABLE t (n int)"
     nemcon certificates --directory certs --serve orders,stock --hosts 127.0.0.1 --callers admin`);
-  follow("nemcon-serve", (text) => text.replace("db.example.com", "localhost").replace("10.0.0.1", "127.0.0.1"));
+  follow("nemcon-serve", (text) =>
+    text.replace("db.example.com", "localhost").replace("10.0.0.1", "127.0.0.1").replace("verify-full", "disable"),
+  );
   await checkUnit("nemcon-serve", "serve.key", "orders");
 
   run("systemctl start nemcon-serve; bash /repository/test/machines/postgres.sh stop");

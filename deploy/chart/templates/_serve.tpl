@@ -32,6 +32,8 @@ env:
   {{- if .Values.databaseAuthority.secret }}
   - { name: PGSSLMODE, value: verify-full }
   - { name: PGSSLROOTCERT, value: /database/ca.crt }
+  {{- else if .Values.databaseSslMode }}
+  - { name: PGSSLMODE, value: {{ .Values.databaseSslMode }} }
   {{- end }}
   {{- range .Values.extraEnv }}
   - {{ toJson . }}

@@ -1,6 +1,7 @@
 # The tutorial's two services, and two pods of nemcon behind one Service, for those who don't use the chart. For Kubernetes
 # 1.30 or later. Push the image of ../../Dockerfile, and name it under `images`. Step 1 of docs/operate/kubernetes.md makes
-# the namespace shop, and the databases with their roles and Secrets. Then, in this folder:
+# the namespace shop, and the databases with their roles and Secrets. Add the variable PGSSLMODE to nemcon.yaml, as
+# verify-full or disable. Then, in this folder:
 #
 #   nemcon certificates --directory certs --serve orders,stock --hosts nemcon.shop.svc --callers shop,admin
 #   for name in serve shop; do

@@ -49,11 +49,11 @@ test("units count in the file, the environment and flags", () => {
 
 test("a variable gives a text, a number or a list, and is not read as YAML", () => {
   const config = participant(
-    "database: postgres://app:${NEMCON_SECRET}@db/shop\nconnections: ${N}\ncoordinators: ${ALL}\ntimes:\n  idleMs: ${IDLE:-2s}",
+    "database: postgres://app:${NEMCON_SECRET}@localhost/shop\nconnections: ${N}\ncoordinators: ${ALL}\ntimes:\n  idleMs: ${IDLE:-2s}",
     { NEMCON_SECRET: "a: #${N}$&", N: "3", ALL: "127.0.0.1:1,127.0.0.1:2" },
   );
   expect(config).toMatchObject({
-    database: "postgres://app:a: #${N}$&@db/shop",
+    database: "postgres://app:a: #${N}$&@localhost/shop",
     connections: 3,
     coordinators: ["127.0.0.1:1", "127.0.0.1:2"],
     times: { idleMs: 2000 },
@@ -80,9 +80,9 @@ test("a machine needs the variables of its own participants, and not those of ot
 machines:
   m1: { address: "127.0.0.1:1", participants: { a: { database: "\${A}", connections: "\${N}" } } }
   m2: { address: "127.0.0.1:2", participants: { b: "postgres://db:\${PORT}/b" } }`,
-    { A: "postgres://db/a", N: "3" },
+    { A: "postgres://localhost/a", N: "3" },
   );
-  const config = { database: "postgres://db/a", connections: 3, times: { lockWaitMs: 2000 } };
+  const config = { database: "postgres://localhost/a", connections: 3, times: { lockWaitMs: 2000 } };
   expect(nodesOf(machineOf("m1"))[1]).toMatchObject({ config });
   expect(() => nodesOf(machineOf("m2"))).toThrow("machines.m2.participants.b: the variable PORT is not set");
   expect(() => cluster("cluster: ${NAME}")).toThrow("the variable NAME is not set");
