@@ -349,6 +349,19 @@ def test_a_client_may_try_again_after_a_probe_has_met_an_obstacle(gateway: Gatew
     assert sold() == ["a"]
 
 
+def test_a_probe_that_fails_leaves_a_blocking_pool_as_it_was(gateway: Gateway) -> None:
+    def post() -> int:
+        return pool.urlopen("POST", "/api/stock/a", retries=False, preload_content=False, pool_timeout=0).status
+
+    with urllib3.connection_from_url(gateway.url, maxsize=1, block=True) as pool:
+        drop_proofs()
+        gateway.probe_refusals = [404, 503]
+        with pytest.raises(nemcon.TransactionAborted, match="did not prove"):
+            gateway.service.atomic(post)
+        assert abort_of(gateway, post).retryable
+        assert (gateway.service.atomic(post), sold()) == (200, ["a"])
+
+
 def test_an_explicit_fetch_probes_too(gateway: Gateway, monkeypatch: Any) -> None:
     def order(id: str, **options: bool) -> str:
         with pytest.raises(nemcon.TransactionAborted) as aborted:

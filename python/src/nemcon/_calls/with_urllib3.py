@@ -35,14 +35,18 @@ def intercept() -> None:
                     pool, conn, method, url, *args, **{**options, **changes, "headers": headers, "timeout": timeout}
                 )
 
+        probes: list[Any] = []
+
         def probe() -> Any:
             # The call goes on to use this connection, so the probe's response must not return it to the pool.
-            response = send("HEAD", body=None, chunked=False, response_conn=None, preload_content=True)
-            if http_answer(response.status, response.headers).reason != "TICKET_REFUSED":
-                response._connection = options.get("response_conn")
-                response.release_conn()
-            return response
+            probes.append(send("HEAD", body=None, chunked=False, response_conn=None, preload_content=True))
+            return probes[0]
 
-        return call.run(lambda: send(method, *args), probe, lambda got: http_answer(got.status, got.headers))
+        response = call.run(lambda: send(method, *args), probe, lambda got: http_answer(got.status, got.headers))
+        if response in probes:
+            # It stands for the call's response, and nobody reads it to its end again.
+            response._connection = options.get("response_conn")
+            response.release_conn()
+        return response
 
     pools._make_request = make_request
