@@ -27,17 +27,19 @@ export class Proofs {
       if (atMs - proof.atMs < VALID_MS) break;
       this.proven.delete(oldest);
     }
-    if (this.proven.has(address) || isStubTicket(ticket)) return null;
+    // A gateway may serve several participants at one origin.
+    const name = `${participant} ${address}`;
+    if (this.proven.has(name) || isStubTicket(ticket)) return null;
     const answer = await probe();
     if (!isProof(answer)) return answer;
-    this.proven.delete(address);
-    this.proven.set(address, { participant, atMs: this.time.nowMs() });
+    this.proven.delete(name);
+    this.proven.set(name, { participant, atMs: this.time.nowMs() });
     return null;
   }
 
   /** To be called when a transaction has aborted since a service has not joined. @param participant null: it is not known */
   end(participant: string | null): void {
-    for (const [address, proof] of this.proven)
-      if (participant === null || proof.participant === participant) this.proven.delete(address);
+    for (const [name, proof] of this.proven)
+      if (participant === null || proof.participant === participant) this.proven.delete(name);
   }
 }
