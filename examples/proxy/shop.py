@@ -45,6 +45,12 @@ class Shop(BaseHTTPRequestHandler):
         post(sidecar + part["close"], rows, ticket)
         return response
 
+    def do_HEAD(self) -> None:
+        """Answers the proxy's probe, which asks whether this service joins."""
+        self.send_response(400)
+        self.send_header("Nemcon-Failure", "TICKET_REFUSED")
+        self.end_headers()
+
     def do_POST(self) -> None:
         failure = None
         try:

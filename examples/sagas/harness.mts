@@ -79,9 +79,11 @@ export async function startCluster(participants: Record<string, string | URL>) {
 export async function serve(handle: (request: IncomingMessage) => Promise<Response | null>): Promise<string> {
   const server = createServer((request, response) => {
     void handle(request)
-      .then(async (answer) =>
-        answer ? response.writeHead(answer.status).end(await answer.text()) : response.destroy(),
-      )
+      .then(async (answer) => {
+        if (answer === null) return response.destroy();
+        const failure = answer.headers.get("Nemcon-Failure");
+        return response.writeHead(answer.status, failure ? { "Nemcon-Failure": failure } : {}).end(await answer.text());
+      })
       .catch(() => response.destroy());
   }).listen(0, "127.0.0.1");
   await once(server, "listening");

@@ -33,6 +33,12 @@ class Stock(BaseHTTPRequestHandler):
     def do_GET(self):
         self.answer(200, run(SHOW))
 
+    def do_HEAD(self):
+        """Answers a caller's probe, which asks whether this service joins."""
+        self.send_response(400)
+        self.send_header("Nemcon-Failure", "TICKET_REFUSED")
+        self.end_headers()
+
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         try:

@@ -68,7 +68,7 @@ function wayOver(origins: Readonly<Record<string, string>>, transfer: Transfer):
 }
 
 async function post({ origin, init }: Call, path: string): Promise<void> {
-  const response = await fetch(origin + path, init);
+  const response = await fetch(origin + path, init, { probe: false });
   if (!response.ok) throw new Error(await response.text());
 }
 

@@ -207,10 +207,7 @@ test("a submit that is repeated with its key says so, too, while the participant
   });
 });
 
-test.each([
-  ["with a home", { keyAt: "other" }],
-  ["without a home", {}],
-])("an interactive transaction that is repeated with its key, %s, says so, too", async (_, home) => {
+test("an interactive transaction that is repeated with its key says so, too", async () => {
   const { client } = await startUnconfirming();
   const run = () =>
     client.transact(
@@ -218,7 +215,7 @@ test.each([
         for (const { participant } of atBoth) await tx.on(participant).run(reserve);
         return 7;
       },
-      { key: "order-1", ...home },
+      { key: "order-1", keyAt: "other" },
     );
   const { transaction } = await run();
   expect(await run()).toMatchObject({ transaction, value: 7, detail: expect.stringContaining(UNCONFIRMED) });

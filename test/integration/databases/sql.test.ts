@@ -258,7 +258,7 @@ for (const kind of allServerKinds)
                 .sql("SELECT 1")
                 .then(() => tx.on("a").sql(ADD, [1, 2]))
                 .then(() => value),
-            { key: "three" },
+            { key: "three", keyAt: "a" },
           ),
         ).toMatchObject({ value: "first" });
       expect([await a.balances(), await b.balances()]).toEqual([

@@ -126,7 +126,7 @@ test("a value that is too large to keep aborts the transaction", async () => {
       await transaction.on("bank-a").sql(sql, [1, 6]);
       return "x".repeat(100_000);
     },
-    { key: "large" },
+    { key: "large", keyAt: "bank-a" },
   );
   await expect(large).rejects.toMatchObject({ reason: "MESSAGE_TOO_LARGE" });
   expect(await balances(6)).toEqual(before);
@@ -144,7 +144,7 @@ test("of functions with one key that run at once only one has an effect, and all
           for (const bank of ["bank-a", "bank-b"]) await transaction.on(bank).sql(sql, [1, 4]);
           return value;
         },
-        { key: "at once" },
+        { key: "at once", keyAt: "bank-a" },
       ),
     ),
   );

@@ -76,6 +76,7 @@ export async function proxy(port: number, every: number, done: (what: string) =>
   const mistreat = mistreating(every, done, 200);
   const server = createServer((request, response) => {
     const headers = { "Nemcon-Ticket": String(request.headers["nemcon-ticket"]) };
+    const method = request.method === "HEAD" ? "HEAD" : "POST";
     const passOn = async (answer: Response): Promise<number> => {
       const failure = answer.headers.get("Nemcon-Failure");
       if (failure !== null && !response.headersSent) response.setHeader("Nemcon-Failure", failure);
@@ -83,10 +84,10 @@ export async function proxy(port: number, every: number, done: (what: string) =>
       return answer.status;
     };
     const send = (): Promise<number> =>
-      fetch(`http://127.0.0.1:${port}${request.url}`, { method: "POST", headers })
+      fetch(`http://127.0.0.1:${port}${request.url}`, { method, headers })
         .then(passOn)
         .catch(() => 502);
-    void mistreat(headers["Nemcon-Ticket"], send).then((status) =>
+    void (method === "HEAD" ? send() : mistreat(headers["Nemcon-Ticket"], send)).then((status) =>
       status === null ? response.destroy() : response.writeHead(status).end(),
     );
   }).listen(0, "127.0.0.1");

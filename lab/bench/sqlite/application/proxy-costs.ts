@@ -7,7 +7,7 @@ import { Readable } from "node:stream";
 import Database from "better-sqlite3";
 import { listenExclusively } from "../../../../runtime/net/index.ts";
 import { freePorts } from "../../../../runtime/process/index.ts";
-import { TICKET_HEADER } from "../../../../runtime/values/index.ts";
+import { FAILURE_HEADER, PROBE, TICKET_HEADER } from "../../../../runtime/values/index.ts";
 import { BenchCluster } from "../../harness/cluster.ts";
 import type { Stage } from "../../harness/stage.ts";
 import { processCpuMs, processMiB } from "../../processes/usage.ts";
@@ -83,6 +83,7 @@ async function handle(
 ): Promise<void> {
   if (url === "/download") return void Readable.from(Array<Buffer>(DOWNLOAD_MIB).fill(MIB)).pipe(response);
   const ticket = headers[TICKET_HEADER.toLowerCase()]?.toString();
+  if (ticket === PROBE) return void response.writeHead(400, { [FAILURE_HEADER]: "TICKET_REFUSED" }).end();
   const write = (post: Post): Promise<void> => runPart(post, database, WRITE);
   if (ticket !== undefined) await write(poster(sidecar, { [TICKET_HEADER]: ticket }));
   else if (method === "POST") await transact(sidecar, "shop", write);

@@ -17,10 +17,12 @@ const pool =
     ? (await import("mysql2/promise")).createPool(DATABASE)
     : new pg.Pool({ connectionString: DATABASE }).on("error", () => undefined);
 const client = connect(COORDINATOR, { defaultTimeoutMs: 5_000 });
+// The gRPC proxy of the test waits for a message, so it can't pass a probe.
+const probe = KIND !== "grpc";
 const options = {
-  orders: { client, participant: "orders", services: { [NEXT]: "stock" } },
+  orders: { client, participant: "orders", services: { [NEXT]: { participant: "stock", probe } } },
   // Orders of one item end in serialization failures, which A has to retry.
-  stock: { client, services: { [NEXT]: "ledger" }, isolation: "repeatable read" },
+  stock: { client, services: { [NEXT]: { participant: "ledger", probe } }, isolation: "repeatable read" },
   ledger: {},
 };
 const isFlow = KIND === "shared" || KIND === "mariadb";

@@ -19,7 +19,7 @@ async function order(id, protocol) {
   const outcome = await client.transact(
     async (tx) => {
       await tx.on("orders").invite((ticket) => service.join(ticket, () => db.insert(entry).values({ id })));
-      await (await tx.on("stock").fetch(`${NEXT}/${id}`, { method: "POST" })).text();
+      await (await tx.on("stock").fetch(`${NEXT}/${id}`, { method: "POST" }, { probe: false })).text();
       await tx.on("orders").send("placed", id);
     },
     { protocol, key: `order-${id}`, keyAt: "orders", ...(id % 2 === 0 && { tickets: ["orders", "stock", "ledger"] }) },
