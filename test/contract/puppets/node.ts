@@ -85,7 +85,6 @@ export async function serve(
     const socket = connect({ port, host: "127.0.0.1", noDelay: true });
     const connections = new Map<string, Connection>();
     const run = async (name: string, sql: string) => {
-      if (!connections.has(name)) connections.set(name, await borrow());
       const [, call, rest = ""] = /^(SEND|AFTER COMMIT|ON ABORT) (.*)/.exec(sql) ?? [];
       const later = () => borrow().then((db) => db.run(rest).finally(() => db.release()));
       if (call === "SEND") await service.send("events", Number(rest));
@@ -97,7 +96,10 @@ export async function serve(
     try {
       for await (const line of createInterface(socket)) {
         if (line.startsWith("end ")) return Number(line.slice(4));
-        const answer = await run(line[0]!, line.slice(2)).catch((error) => ({
+        const name = line[0]!;
+        // This loop has to send a BEGIN without an await in between, as a handler does, or it would count as other work.
+        if (!connections.has(name)) connections.set(name, await borrow());
+        const answer = await run(name, line.slice(2)).catch((error) => ({
           error: String(error.sqlState ?? error.code),
         }));
         socket.write(`${JSON.stringify(answer)}\n`);

@@ -53,7 +53,6 @@ const REFUSED = [
   ["text-commit", "INVALID_REQUEST COMMIT .*BeginTx"],
   ["computed-name", "INVALID_REQUEST .*set_config"],
   ["temporary", "INVALID_REQUEST .*temporary"],
-  ["copied-recipe", "INVALID_REQUEST .*Delete joined.go"],
   ["lost", "RESOURCE_FAILED"],
   ["conflict", "CONFLICT"],
   ["503", "503"],

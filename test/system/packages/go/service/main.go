@@ -62,11 +62,11 @@ func main() {
 	preparing = must(gorm.Open(dialect, &gorm.Config{Logger: logger.Discard, PrepareStmt: true}))
 
 	joins, mux := nemcon.Middleware(db), http.NewServeMux()
-	mux.Handle("POST /{port}", joins(obey(db)))
-	mux.Handle("POST /traps/{name}", joins(joins(http.HandlerFunc(serveTrap))))
-	mux.Handle("POST /unguarded/{port}", nemcon.Middleware(unguarded)(obey(unguarded)))
-	mux.Handle("POST /pools/{pool}/{port}", onPool(obey))
-	mux.Handle("POST /pools/{pool}/traps/{name}", onPool(serveMySQLTrap))
+	mux.Handle("/{port}", joins(obey(db)))
+	mux.Handle("/traps/{name}", joins(joins(http.HandlerFunc(serveTrap))))
+	mux.Handle("/unguarded/{port}", nemcon.Middleware(unguarded)(obey(unguarded)))
+	mux.Handle("/pools/{pool}/{port}", onPool(obey))
+	mux.Handle("/pools/{pool}/traps/{name}", onPool(serveMySQLTrap))
 	mux.HandleFunc("POST /join/{name}", func(response http.ResponseWriter, request *http.Request) {
 		fmt.Fprint(response, nemcon.Join(request.Context(), db, request.Header.Get("Nemcon-Ticket"),
 			func(ctx context.Context) error {

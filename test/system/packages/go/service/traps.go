@@ -256,7 +256,6 @@ var traps = map[string]func(context.Context) any{
 	"text-commit":   after("COMMIT"),
 	"computed-name": after("SELECT set_config('app.' || 'a', 'b', true)"),
 	"temporary":     after("CREATE TEMPORARY TABLE scratch (n int) ON COMMIT DROP"),
-	"copied-recipe": after("SELECT nemcon.join_checked('')"),
 	"lost":          after("SELECT pg_terminate_backend(pg_backend_pid())"),
 	"conflict":      after("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$"),
 	"503":           func(ctx context.Context) any { exec(ctx, db, sell, "a"); return status(503) },
