@@ -47,6 +47,8 @@ export interface Loan {
   run(statement: DriverStatement): Promise<unknown>;
   /** The service has given it back. `release` follows when the driver has sent what nobody has awaited. */
   readonly announceRelease?: () => void;
+  /** For a driver that calls `run` later, in another context: the running code is sending a BEGIN. */
+  announceBegin?(): void;
   /** @param isDestroyed the service closes the connection, which rolls back its open transaction */
   release(isDestroyed: boolean): void;
 }

@@ -75,19 +75,22 @@ export class PoolPart {
     };
     const period = { from: (this.loans += 1), to: Number.POSITIVE_INFINITY, isDestroyed: false };
     const watch = new SurvivorWatch();
+    const announceBegin = (): void => {
+      if (this.marks.get(loan)?.state !== "unused" && this.local?.loan !== loan) this.marks.set(loan, markSender());
+    };
     const loan: Loan = {
       period,
       notes: this.notes,
       connection: this.route.connection,
       run: (statement) => {
         if (this.local?.loan === loan && CONTROLS.has(statement.meaning.kind)) this.local.effects.noteController();
-        if (statement.meaning.kind === "begin" && this.marks.get(loan)?.state !== "unused" && this.local?.loan !== loan)
-          this.marks.set(loan, markSender());
+        if (statement.meaning.kind === "begin") announceBegin();
         const result = inOrder(() => this.run(statement, loan));
         watch.note(statement, result);
         if (watch.mayHaveSurvivors) this.watches.add(watch);
         return result;
       },
+      announceBegin,
       announceRelease: () => void this.lent.delete(loan),
       release: (isDestroyed) => {
         this.lent.delete(loan);

@@ -11,6 +11,7 @@ import { LoanSocket } from "./socket.ts";
 
 export type MysqlConnection = PrivateMysqlConnection<MysqlGreeting>;
 
+const BEGIN = /^\s*(?:BEGIN(?:\s+WORK)?[\s;]*$|START\s+TRANSACTION\b)/i;
 const WRITE_IN_READ_ONLY = 1792;
 /** Nothing has to be secured or compressed within a process. */
 const IN_PROCESS = { ssl: false, compress: false, connectTimeout: 0, password: undefined, pipelining: 0 };
@@ -71,6 +72,7 @@ export class ConnectionMaker {
       addCommand: (command: MysqlCommand) => {
         const options = command._queryOptions ?? command._executeOptions;
         if (options?.attributes) void socket.refuse("The option attributes is");
+        if (BEGIN.test(String(propertyOf(command, "sql")))) loan.announceBegin?.();
         return add(command);
       },
     });
