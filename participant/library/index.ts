@@ -6,5 +6,5 @@ export {
   type ArgumentTypes,
   type OperationBranch,
   type OperationFunction,
-} from "./operations/operation-functions.ts";
-export { serveParticipant, type RunningParticipant, type ServeParticipantOptions } from "./server.ts";
+} from "../operations/operation-functions.ts";
+export { serveParticipant, type RunningParticipant, type ServeParticipantOptions } from "../server.ts";
