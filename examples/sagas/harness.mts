@@ -52,6 +52,13 @@ export async function until(holds: () => boolean | Promise<boolean>): Promise<vo
   while (!(await holds())) await setTimeout(50);
 }
 
+interface Topic {
+  topic: string;
+  last: number;
+  messages: number;
+  consumers: { behind: number }[];
+}
+
 /** Runs `nemcon dev`. @param participants by name, an SQLite schema or the address of an application */
 export async function startCluster(participants: Record<string, string | URL>) {
   const options = Object.entries(participants).flatMap(([name, database]) => {
@@ -65,12 +72,13 @@ export async function startCluster(participants: Record<string, string | URL>) {
   if (address === undefined) throw new Error(`The cluster has not started. ${ready}`);
   process.env.NEMCON_COORDINATORS = address;
 
-  /** Waits until the topic keeps no message: those that all consumers have taken are deleted. */
+  /** Waits until the topic has no delayed message, which has no position yet, and its consumer has taken all others. */
   const drained = (at: string, topic: string) =>
     until(async () => {
       const response = await fetch(`http://${address}/v1/messages?at=${at}`);
-      const { topics } = (await response.json()) as { topics: { topic: string; messages: number }[] };
-      return topics.every((each) => each.topic !== topic || each.messages === 0);
+      const { topics } = (await response.json()) as { topics: Topic[] };
+      const found = topics.find((each) => each.topic === topic);
+      return found !== undefined && found.messages <= found.last && found.consumers[0]?.behind === 0;
     });
   return { client: connect(address, { defaultTimeoutMs: 60_000 }), drained };
 }

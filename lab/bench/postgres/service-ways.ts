@@ -68,7 +68,7 @@ function wayOver(origins: Readonly<Record<string, string>>, transfer: Transfer):
 }
 
 async function post({ origin, init }: Call, path: string): Promise<void> {
-  const response = await fetch(origin + path, init, { probe: false });
+  const response = await fetch(origin + path, init);
   if (!response.ok) throw new Error(await response.text());
 }
 
@@ -87,9 +87,10 @@ async function commitManually(calls: readonly Call[]): Promise<TransferOutcome> 
 function withTickets(address: string, path: string, isKeyed: boolean): Transfer {
   const client = connect(address, PATIENT);
   return (calls) => {
-    const options = { ...ticketsFor(calls), ...(isKeyed && { key: randomUUID() }) };
+    const options = { ...ticketsFor(calls), ...(isKeyed && { key: randomUUID(), keyAt: calls[0]?.participant ?? "" }) };
     return client.transact(async (tx) => {
-      for (const { participant, origin, init } of calls) await tx.on(participant).fetch(origin + path, init);
+      for (const { participant, origin, init } of calls)
+        await tx.on(participant).fetch(origin + path, init, { probe: false });
     }, options);
   };
 }

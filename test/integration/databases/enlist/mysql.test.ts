@@ -230,19 +230,16 @@ for (const kind of byTier({ quick: BOTH.slice(0, 1), ci: BOTH, soak: BOTH }))
 
     test("a loop of local transactions is not taken for parallel work", async () => {
       const { service, pool, client, asCaller } = enlisted();
-      const loop = (...ends: string[]) =>
-        service.atomic(async () => {
-          for (const [at, end] of ends.entries()) {
-            const db = await pool.getConnection();
-            await db.beginTransaction();
-            await service.send("events", at);
-            await db[end]().finally(() => db.release());
-          }
-        });
-      await loop("commit", "commit");
-      // The driver hides which code belongs to the transaction, so a rollback might drop the message of other work.
-      await expect(loop("commit", "rollback")).rejects.toThrow("after the transaction");
-      expect(await takeMessages(client, asCaller.participant)).toEqual([0, 1]);
+      await service.atomic(async () => {
+        for (const end of ["commit", "rollback"]) {
+          const db = await pool.getConnection();
+          await db.beginTransaction();
+          await service.send("events", end);
+          await db[end]();
+          db.release();
+        }
+      });
+      expect(await takeMessages(client, asCaller.participant)).toEqual(["commit"]);
     });
 
     test.for(KEPT)("%s: the answers and rows are those of a plain connection", ([, rows, work]) => {
