@@ -241,7 +241,7 @@ function testLostConnections({ server }: Site): void {
       });
       await once(cutter.listen(0, "127.0.0.1"), "listening");
       onTestFinished(() => void cutter.close());
-      const cut = `CALL ${at((cutter.address() as AddressInfo).port)}/ {}`;
+      const cut = `OUTSIDE CALL ${at((cutter.address() as AddressInfo).port)}/ {}`;
       expect(`${await order(...all.map((step) => (step === "CUT" ? cut : step)))} in ${runs} runs`).toBe(expected);
     },
   );
