@@ -16,7 +16,7 @@ import (
 )
 
 // Version is the version of this module.
-const Version = "0.24.0"
+const Version = "0.25.0"
 
 // An Option is a setting for [Enlist].
 type Option func(*database)

@@ -4,7 +4,7 @@
 
   <groupId>invalid.nemcon</groupId>
   <artifactId>nemcon-spring-boot-starter</artifactId>
-  <version>0.24.0</version>
+  <version>0.25.0</version>
   <name>nemcon for Spring Boot</name>
   <description>Lets the requests of a Spring Boot application join nemcon's transactions.</description>
 

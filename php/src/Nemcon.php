@@ -10,7 +10,7 @@ use Nemcon\Laravel\Internal\Current;
  */
 final class Nemcon
 {
-    public const VERSION = '0.24.0';
+    public const VERSION = '0.25.0';
 
     /**
      * The value for the header Nemcon-Context, which the facade Http sends by itself. Only read it:

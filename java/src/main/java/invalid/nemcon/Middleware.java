@@ -24,7 +24,7 @@ final class Middleware implements Filter {
   static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
 
   private static final Log LOG = LogFactory.getLog(Middleware.class);
-  private static final String LIBRARY = "nemcon-spring-boot-starter/0.24.0";
+  private static final String LIBRARY = "nemcon-spring-boot-starter/0.25.0";
   private static final Pattern TRANSACTION_CONTEXT = Pattern.compile("[0-9a-f]{32}|unproxied");
   private static final String BYPASSED_PROXY =
       "This call is made within a transaction, and has no ticket, so it would commit alone. Send it"
