@@ -239,7 +239,7 @@ export const notSimulated = [
     tests: ["test/integration/databases/contract/", "test/integration/databases/enlist/"],
   },
   { files: ["runtime/sql/mysql-locks.ts"], tests: ["test/integration/databases/xa/prisma.test.ts"] },
-  { files: ["runtime/values/call-answers.ts"], tests: [""] },
+  { files: ["runtime/values/call-answers.ts"], tests: ["test/integration/databases/enlist/calls.test.ts"] },
   { files: ["runtime/engine/live-entries.ts"], tests: ["test/runtime/engine/live-entries.test.ts"] },
   { files: ["cli/", "trace/"], tests: ["test/cli/", "test/trace/"] },
   {
