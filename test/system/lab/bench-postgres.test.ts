@@ -29,14 +29,14 @@ test("with PostgreSQL it measures each way, and compares their answers with the 
   const { verdict, figures, measurements } = JSON.parse(stdout) as BenchReport<PostgresResults>;
   expect(verdict).toBe("valid");
   expect(figures.map(({ name }) => name)).toEqual(
-    "raw-32 raw-128 local-128 paxos-32 keyed-32 alone alone-embedded interactive http tickets-1 tickets-32 enlisted enlisted-local forced-writes sidecar-mib sidecar-mib-loaded".split(
+    "raw-32 raw-128 local-128 paxos-32 keyed-32 alone alone-embedded interactive http tickets-1 tickets-32 enlisted-local forced-writes sidecar-mib sidecar-mib-loaded".split(
       " ",
     ),
   );
   // Four at the servers, and at least the decision.
   expect(figures.at(-3)?.rounds[0]).toBeGreaterThanOrEqual(5);
   expect(figures.at(-1)?.rounds[0]).toBeGreaterThan(40);
-  expect(measurements).toHaveLength(52);
+  expect(measurements).toHaveLength(50);
   expect(measurements.slice(0, 8)).toMatchObject(
     ["local", "raw", "single", "convoys", "services-local", "enlisted-local", "services-raw", "tickets"].map((way) => ({
       way,
