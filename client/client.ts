@@ -6,11 +6,13 @@ import {
   admissionIn,
   enlistedRequest,
   parseJsonForProgram,
+  RERUNS,
   toNativeOperation,
   toSqlOperation,
   type NativeOption,
   type Parameters,
   type Result,
+  type TransactRun,
 } from "../runtime/values/index.ts";
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
@@ -69,6 +71,7 @@ import { workOf } from "./submit/work.ts";
 const DEFAULT_TIMEOUT_MS = 10_000;
 const IN_FLIGHT = 1_024;
 const PAGE = 500;
+const OF_BATCH = { [RERUNS]: { isWanted: () => false, obstacle: async () => null, isAlwaysRepeated: true } };
 /** After an abort, a submit is not tried again with less time than this. */
 const LAST_TRY_MS = 500;
 
@@ -287,9 +290,15 @@ export class ConnectedClient {
         return { outcome: before, began, wasLost: false };
       const { used } = transaction;
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
-      const outcome = await runOnce(transaction, work);
+      const own: TransactRun = { transactionId: transaction.id, isOver: false, once: null };
+      const outcome = await runOnce(transaction, work, own);
       if (outcome.kind === "aborted" && isOfFailedNode(outcome.reason)) this.spares.discard();
-      return { outcome, began, wasLost: transaction.wasLost, obstacle: () => transaction.rerunObstacle() };
+      return {
+        outcome,
+        began,
+        wasLost: transaction.wasLost,
+        obstacle: async () => (await transaction.rerunObstacle()) ?? own.once,
+      };
     };
     const runInTime = async (earlier: Earlier) => {
       try {
@@ -405,7 +414,7 @@ export class ConnectedClient {
     checkName(options.at, "The option at, the participant with the topic,");
     checkName(options.as, "The option as, the name of the consumer,");
     checkFunction(handler, "The message handler");
-    const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, within);
+    const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, { ...within, ...OF_BATCH });
     await new Consumer({ coordinators, time, connectMs, closed, transact, bodyOf }, topic, options, handler).run();
   }
 

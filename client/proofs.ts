@@ -9,6 +9,8 @@ const VALID_MS = 10_000;
 export class Proofs {
   /** When each address was proven, the oldest first. */
   private readonly proven = new Map<string, { readonly participant: string; readonly atMs: number }>();
+  /** When each participant's service was last found not to have joined; under null: a service that is not known. */
+  private readonly doubted = new Map<string | null, number>();
   private readonly time: Pick<Time, "nowMs">;
 
   constructor(time: Proofs["time"]) {
@@ -32,6 +34,9 @@ export class Proofs {
     if (this.proven.has(name) || isStubTicket(ticket)) return null;
     const answer = await probe();
     if (!isProof(answer)) return answer;
+    // Some of its routes may join, and would renew the proof for the others.
+    if ([participant, null].some((each) => atMs - (this.doubted.get(each) ?? Number.NEGATIVE_INFINITY) < VALID_MS))
+      return null;
     this.proven.delete(name);
     this.proven.set(name, { participant, atMs: this.time.nowMs() });
     return null;
@@ -39,6 +44,7 @@ export class Proofs {
 
   /** To be called when a transaction has aborted since a service has not joined. @param participant null: it is not known */
   end(participant: string | null): void {
+    this.doubted.set(participant, this.time.nowMs());
     for (const [name, proof] of this.proven)
       if (participant === null || proof.participant === participant) this.proven.delete(name);
   }

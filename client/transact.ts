@@ -2,7 +2,7 @@
 
 import { isError } from "../runtime/errors/index.ts";
 import { backoffMs, type Backoff } from "../runtime/net/index.ts";
-import { announced, parseJsonForProgram, RERUNS, type RerunOption } from "../runtime/values/index.ts";
+import { announced, parseJsonForProgram, RERUNS, type RerunOption, type TransactRun } from "../runtime/values/index.ts";
 import { unknown, type Aborted, type AbortReason } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import { pauseMs } from "./connection/pace.ts";
@@ -43,8 +43,8 @@ const ABORT_MS = 1_000;
 export async function runOnce<T>(
   transaction: Transaction,
   work: (transaction: Transaction) => Promise<T>,
+  run: TransactRun,
 ): Promise<Transacted<T>> {
-  const run = { isOver: false };
   let value: T;
   try {
     value = await announced(run, () => work(transaction));
@@ -180,7 +180,8 @@ async function runUntilFinal<T>(
     const { outcome, began, wasLost } = ran;
     if (outcome.kind !== "aborted") return outcome;
     const mayBeRetried = outcome.retryable || outcome.isOverloaded === true || wasLost || shouldRetry(outcome.reason);
-    const obstacle = mayBeRetried ? ((await rules?.obstacle()) ?? (await ran.obstacle?.())) : null;
+    const obstacle =
+      mayBeRetried && rules?.isAlwaysRepeated !== true ? ((await rules?.obstacle()) ?? (await ran.obstacle?.())) : null;
     if (obstacle) return withoutRetry(outcome, obstacle);
     if (attempt >= attempts) return outcome;
     last = outcome;

@@ -16,6 +16,7 @@ import {
   mayWrite,
   refusalOf,
   standsForCall,
+  TICKET_HEADER,
   unproven,
   UNPROXIED,
 } from "../runtime/values/index.ts";
@@ -104,7 +105,10 @@ export class Calls {
   private async invite(run: Run, held: HeldRequest, cancel: AbortController): Promise<WholeResponse> {
     const { request } = held;
     const name = this.nameOf(request);
-    const accepted = acceptedIn(headerOf(request, ACCEPT_HEADER));
+    const named = headerOf(request, ACCEPT_HEADER);
+    // An application that forwards its request's headers has not accepted what its own caller has.
+    const isForwarded = TICKET_HEADER.toLowerCase() in request.headers && named === run.budget.accepted.join(", ");
+    const accepted = isForwarded ? [] : acceptedIn(named);
     if (accepted === null) {
       run.failure ??= new FailedCall(malformedAccept(name).message);
       return refusal(500, "INVALID_REQUEST", malformedAccept(name).message);
@@ -118,17 +122,20 @@ export class Calls {
       run.repeats.checkIsNew(name);
       const plain = headersForCallee(request, this.callee.origin);
       const probe = (): Promise<Answer> => this.callee.probe(name, request, plain, cancel.signal).catch(unanswered);
-      const noProof = this.needsProof ? await run.prove(this.participant, this.callee, ticket, probe) : null;
+      const writes = mayWrite(request.method ?? "");
+      const noProof = this.needsProof
+        ? await run.branchAt(this.participant).prove(this.callee.origin.origin, ticket, probe)
+        : null;
       if (noProof !== null) {
         const failure = unproven(name, noProof, `--no-probe ${this.participant}`);
         // A client that renews its token after a 401, or waits after a 429, has to see that answer.
         response = standsForCall(noProof) ? noProof : refusal(502, "NOT_ACTIVE", failure.message);
         if (!invitesRepeat(noProof)) throw standsForCall(noProof) ? failureOfAnswer(name, noProof) : failure;
+        if (!writes) return run.branchAt(this.participant).returnTicket(ticket);
         run.repeats.noteRefusal(name, noProof.status);
         run.refusal ??= failure;
         return;
       }
-      const writes = mayWrite(request.method ?? "");
       run.hasWritingCall ||= writes;
       const headers = run.withTicket(plain, ticket, "traceparent" in request.headers, accepted);
       const answer = await this.callee.exchange(name, held, headers, cancel.signal).catch(unanswered);
@@ -141,8 +148,11 @@ export class Calls {
       if (redirected === null)
         throw new FailedCall(`${name} redirects to another origin, where it would commit alone.`);
       if (isSuccess(answer, accepted)) return;
-      if (invitesRepeat(answer)) run.repeats.noteRefusal(name, status);
       if (writes) run.refusal ??= new FailedCall(refusalOf(name, answer));
+      if (!invitesRepeat(answer)) return;
+      // A gateway may have refused the call. A read can be repeated within this run, and needs no service that joins.
+      if (writes) run.repeats.noteRefusal(name, status);
+      else await run.branchAt(this.participant).returnTicket(ticket);
     };
     try {
       await run.transaction.on(this.participant).invite((ticket) =>

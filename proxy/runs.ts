@@ -15,12 +15,12 @@ import {
   callHeader,
   FailedCall,
   isSuccess,
-  PROOFS,
+  CALLS,
   standsForCall,
   TICKET_HEADER,
   unproven,
   type PendingWork,
-  type ProvingBranch,
+  type CallingBranch,
   type ResponseFate,
 } from "../runtime/values/index.ts";
 import { headersForApplication, NO_TRANSACTION, without, type RawHeaders } from "./headers.ts";
@@ -95,14 +95,8 @@ export class Run {
     await Promise.race([done, sleep(PENDING_MS, undefined, { signal: limit.signal }).catch(() => undefined)]);
   }
 
-  /** As `ProvingBranch`, for a server behind the proxy. */
-  prove(
-    participant: string,
-    { origin }: Upstream,
-    ticket: string,
-    probe: () => Promise<Answer>,
-  ): Promise<Answer | null> {
-    return (this.transaction.on(participant) as Branch & ProvingBranch)[PROOFS](origin.origin, ticket, probe);
+  branchAt(participant: string): CallingBranch[typeof CALLS] {
+    return (this.transaction.on(participant) as Branch & CallingBranch)[CALLS];
   }
 
   /** @param isTraced whether the headers have a trace context that is to stay */
@@ -194,10 +188,13 @@ export class Runs {
   private async prove(run: Run, { request }: HeldRequest, ticket: string, signal: AbortSignal): Promise<void> {
     const probe = (): Promise<Answer> =>
       this.application.probe(APPLICATION, request, headersForApplication(request, NO_TRANSACTION), signal);
-    const answer = await run.prove(this.participant, this.application, ticket, probe).catch((thrown: unknown) => {
-      if (thrown instanceof FailedCall && !signal.aborted) run.unanswered = thrown;
-      throw thrown;
-    });
+    const answer = await run
+      .branchAt(this.participant)
+      .prove(this.application.origin.origin, ticket, probe)
+      .catch((thrown: unknown) => {
+        if (thrown instanceof FailedCall && !signal.aborted) run.unanswered = thrown;
+        throw thrown;
+      });
     if (answer === null) return;
     if (standsForCall(answer)) run.answer = answer;
     run.failure =

@@ -5,7 +5,16 @@ import type { Agent, ClientRequest, IncomingMessage, ServerResponse } from "node
 import type { Duplex } from "node:stream";
 import { hasGraphqlErrors, refusal, RETRY_SOON, type WholeResponse } from "../orm/request-rules.ts";
 import { sharedLookup } from "../runtime/dns/index.ts";
-import { ACCIDENT, answerOf, FailedCall, mayWrite, OF_BODY, PROBE, TICKET_HEADER } from "../runtime/values/index.ts";
+import {
+  ACCIDENT,
+  answerOf,
+  FailedCall,
+  mayWrite,
+  OF_BODY,
+  PROBE,
+  probeOverHttp,
+  TICKET_HEADER,
+} from "../runtime/values/index.ts";
 import { noteStreamed } from "./buffers.ts";
 import {
   expectsContinue,
@@ -177,9 +186,14 @@ export class Upstream {
 
   /** Asks whether the server joins, by the same request without its body. @throws FailedCall */
   async probe(name: string, { url }: RequestLine, headers: RawHeaders, signal: AbortSignal): Promise<Answer> {
-    const head = { request: { method: "HEAD", url }, body: Buffer.alloc(0) };
-    const answer = await this.exchange(name, head, [...without(headers, OF_BODY), TICKET_HEADER, PROBE], signal);
-    return { ...answer, headers: answer.headers.filter(([header]) => !OF_BODY.test(header)) };
+    const all = [...without(headers, OF_BODY), TICKET_HEADER, PROBE];
+    const answer = await probeOverHttp((method) =>
+      this.exchange(name, { request: { method, url }, body: Buffer.alloc(0) }, all, signal),
+    );
+    // A response to HEAD describes a body that it lacks.
+    return answer.body.length > 0
+      ? answer
+      : { ...answer, headers: answer.headers.filter(([header]) => !OF_BODY.test(header)) };
   }
 
   close(): void {

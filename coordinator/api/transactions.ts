@@ -376,10 +376,11 @@ function keyOf({ caller }: Pick<TransactionKey, "caller">, key: string): Transac
       "INVALID_REQUEST",
       `The idempotency key has ${key.length} characters, and it may have at most ${limits.keyLength}. Send a hash of it.`,
     );
-  if (/\bundefined$/.test(key))
+  const [missing] = /\b(?:undefined|null)$|^undefined\b|\[object Object\]/.exec(key) ?? [];
+  if (missing !== undefined)
     throw new NemconError(
       "INVALID_REQUEST",
-      `The idempotency key ends with "undefined", so different requests would share it. Check the id from which it is made.`,
+      `The idempotency key has "${missing}" in place of an id, so different requests would share it. Check the value from which it is made.`,
     );
   // A participant keeps such a key until the time that it names.
   const madeMs = timeOfKey(key) ?? 0;

@@ -3,16 +3,21 @@
  * middleware, so this file uses their private members.
  */
 
+import { createRequire } from "node:module";
 import { propertyOf } from "../properties.ts";
 import { memberAt } from "./members.ts";
 
 type Next = (error?: unknown) => unknown;
 type HandleError = (this: object, error: unknown, request: object, response: object, next: Next) => unknown;
+type Layers = Record<string, HandleError | undefined>;
 type KoaMiddleware = (context: { readonly req: object }, next: unknown) => unknown;
 
 /** The requests of `node:http` whose exceptions have reached an error handler. */
 const failed = new WeakSet<object>();
 const watched = new WeakSet<object>();
+const LAYER_FILE = /[\\/](?:router[\\/]lib|express[\\/]lib[\\/]router)[\\/]layer\.js$/;
+
+let hasSearched = false;
 
 /**
  * To be called before the handler runs.
@@ -24,13 +29,25 @@ export function watchExceptions(request: object, subject: object, reply: object)
   const app = propertyOf(subject, "app");
   if (typeof app === "function") watchExpress(app);
   else if (Array.isArray(propertyOf(app, "middleware"))) watchKoa(propertyOf(app, "middleware") as KoaMiddleware[]);
+  else if (!hasSearched) watchLoadedExpress();
   return () => failed.has(request) || hasFastifyFailed(reply);
 }
 
-/** An error handler that calls `next` without an error has recovered. Express 4 throws at the member `router`. */
+/** Express 4 throws at the member `router`. */
 function watchExpress(app: object): void {
   const [layer] = (memberAt(app, "_router.stack") ?? memberAt(app, "router.stack") ?? []) as object[];
-  const layers = layer && (Object.getPrototypeOf(layer) as Record<string, HandleError | undefined>);
+  if (layer !== undefined) watchLayers(Object.getPrototypeOf(layer) as Layers);
+}
+
+/** For an application that `node:http` calls after the middleware, when its request does not name it yet. */
+function watchLoadedExpress(): void {
+  hasSearched = true;
+  for (const [file, loaded] of Object.entries(createRequire(process.execPath).cache))
+    if (LAYER_FILE.test(file)) watchLayers(memberAt(loaded?.exports, "prototype") as Layers | undefined);
+}
+
+/** An error handler that calls `next` without an error has recovered. */
+function watchLayers(layers: Layers | undefined): void {
   if (layers === undefined || watched.has(layers)) return;
   watched.add(layers);
   const name = "handleError" in layers ? "handleError" : "handle_error";

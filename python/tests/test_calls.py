@@ -297,6 +297,19 @@ def test_a_callee_commits_its_call_only_with_a_success_of_its_own(gateway: Gatew
     assert sold() == ["a"]
 
 
+def test_a_forwarded_nemcon_accept_does_not_count(gateway: Gateway, any_stack: Stack) -> None:
+    def forwarding(tx: nemcon.Transaction) -> None:
+        forwarded = {"Nemcon-Accept": "409", "Nemcon-Ticket": "of the request"}
+        request = any_stack.request(lambda: by_requests(f"{gateway.stock}/a", forwarded) and 200)
+        request.add_header("Nemcon-Accept", "409")
+        tx.on("stock").fetch(request)
+
+    gateway.statuses = [409]
+    with pytest.raises(nemcon.TransactionAborted, match="answered 409"):
+        nemcon.transact(forwarding)
+    assert sold() == []
+
+
 @pytest.mark.parametrize("result", [RejectedForm(), {"errors": [{"message": "Sold out."}]}])
 def test_a_failure_with_the_status_200_counts_as_400(gateway: Gateway, stack: Stack, result: object) -> None:
     def handler() -> object:

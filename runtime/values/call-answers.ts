@@ -97,9 +97,26 @@ export function standsForCall({ status }: CallAnswer): boolean {
   return REPEATED.has(status) || OF_OUTAGE.has(status);
 }
 
+/**
+ * Probes by HEAD. A client may look for an expired token in the body of a 401, so that answer is fetched again by GET.
+ *
+ * @param discard frees an answer that is not returned
+ */
+export async function probeOverHttp<Answer extends Pick<CallAnswer, "status">>(
+  send: (method: "HEAD" | "GET") => Promise<Answer>,
+  discard: (answer: Answer) => void = () => undefined,
+): Promise<Answer> {
+  const head = await send("HEAD");
+  if (head.status !== 401) return head;
+  const whole = await send("GET");
+  discard(whole.status === 401 ? head : whole);
+  return whole.status === 401 ? whole : head;
+}
+
 /** @param optOut how this sender turns the probe off */
-export function unproven(call: string, { status }: CallAnswer, optOut: string): FailedCall {
+export function unproven(call: string, answer: CallAnswer, optOut: string): FailedCall {
+  const doubt = standsForCall(answer) ? "If the call itself would pass" : "It may lack nemcon and commit alone";
   return new FailedCall(
-    `${call} was not sent, since its service answered a probe with ${status}, and would commit alone. Put nemcon's middleware before its routes, and let gateways pass HEAD and Nemcon-Ticket; or else set ${optOut}.`,
+    `${call} was not sent, since its service answered ${answer.status} to a probe. ${doubt}: put the middleware before its routes, and let gateways pass HEAD and Nemcon-Ticket; or else set ${optOut}.`,
   );
 }

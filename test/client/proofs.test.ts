@@ -38,3 +38,12 @@ test("an abort ends the proofs of its participant, or all if it names none", asy
   proofs.end(null);
   expect(await both()).toEqual([true, true]);
 });
+
+test("after an abort each call is probed for ten seconds, since only some of the service's routes may join", async () => {
+  const { clock, proofs, probes } = proving();
+  proofs.end("a");
+  clock.nowMs = 9_999;
+  expect([await probes("a", "one"), await probes("a", "one")]).toEqual([true, true]);
+  clock.nowMs = 10_000;
+  expect([await probes("a", "one"), await probes("a", "one")]).toEqual([true, false]);
+});

@@ -14,21 +14,21 @@ import {
   mayWrite,
   OVERLAPS,
   PROBE,
-  PROOFS,
+  CALLS,
   refusalOf,
   standsForCall,
   TICKET_HEADER,
   unproven,
   type CallAnswer,
   type OverlappingBranch,
-  type ProvingBranch,
+  type CallingBranch,
 } from "../../../runtime/values/index.ts";
 import { withoutContext } from "../core/context.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";
 import { delayShutdown } from "../core/waiting-work.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import { BATCH } from "./batches.ts";
-import type { Callee, WaitingCall } from "./ports.ts";
+import type { Callee, OnAnswer, WaitingCall } from "./ports.ts";
 
 export interface CalledService {
   /** As the option `services` names it. */
@@ -80,19 +80,31 @@ async function invite(
 ): Promise<void> {
   try {
     const transaction = await scope.transaction(scope.home.options.client ?? service.client);
-    const branch = transaction.on(service.participant) as Branch & ProvingBranch & OverlappingBranch;
+    const branch = transaction.on(service.participant) as Branch & CallingBranch & OverlappingBranch;
     const sendWith = async (ticket: string): Promise<void> => {
       scope.repeats.checkIsNew(call.name);
-      const noProof = service.needsProof ? await branch[PROOFS](service.name, ticket, () => call.probe()) : null;
-      if (noProof !== null) return answerAsProbed(scope, call, noProof);
+      const noProof = service.needsProof ? await branch[CALLS].prove(service.name, ticket, () => call.probe()) : null;
+      if (noProof !== null && !standsForCall(noProof)) throw unproven(call.name, noProof, NO_PROBE);
       if (scope.failure !== null) throw scope.failure;
-      scope.hasWritingCall ||= mayWrite(call.method);
-      const overlaps = call.mayEndEarly ? branch[OVERLAPS] : undefined;
-      const progress = callHeader({ ...scope.nextCall(), part: overlaps?.askCallee(ticket) });
-      return call.send({ [TICKET_HEADER]: ticket, [CALL_HEADER]: progress }, (answer, part) => {
+      let isRefusedRead = false;
+      const overlaps = call.mayEndEarly && noProof === null ? branch[OVERLAPS] : undefined;
+      const onAnswer: OnAnswer = (answer, part) => {
         overlaps?.noteAnswer(ticket, part === ALONE);
-        judge(scope, call, answer, accepted);
-      });
+        scope.once ??= answer.once ?? null;
+        if (isFailedCall(answer) || (noProof === null && isSuccess(answer, accepted))) return;
+        const why = noProof === null ? refusalOf(call.name, answer) : unproven(call.name, answer, NO_PROBE).message;
+        if (mayWrite(call.method)) noteRefusal(scope, call.name, answer, why);
+        else isRefusedRead = invitesRepeat(answer);
+      };
+      // A client that renews its token after a 401, or waits after a 429, has to see the probe's answer.
+      if (noProof !== null) await call.answerAsProbed(onAnswer);
+      else {
+        scope.hasWritingCall ||= mayWrite(call.method);
+        const progress = callHeader({ ...scope.nextCall(), part: overlaps?.askCallee(ticket) });
+        await call.send({ [TICKET_HEADER]: ticket, [CALL_HEADER]: progress }, onAnswer);
+      }
+      // A gateway may have refused it. A read can be repeated within this run, and needs no service that joins.
+      if (isRefusedRead) await branch[CALLS].returnTicket(ticket);
     };
     const invited = branch.invite((ticket) =>
       sendWith(ticket).catch((thrown: unknown) => {
@@ -108,29 +120,7 @@ async function invite(
 }
 
 /** A refusal only marks the transaction, so that the application can still answer it with its own error or response. */
-function judge(
-  scope: TransactionScope,
-  { name, method }: WaitingCall,
-  answer: CallAnswer,
-  accepted: readonly number[],
-): void {
-  scope.once ??= answer.once ?? null;
-  if (isFailedCall(answer) || isSuccess(answer, accepted)) return;
-  if (invitesRepeat(answer)) scope.repeats.noteRefusal(name, answer.status);
-  if (mayWrite(method)) mark(scope, refusalOf(name, answer), answer);
-}
-
-/** A client that renews its token after a 401, or waits after a 429, has to see that answer. */
-function answerAsProbed(scope: TransactionScope, call: WaitingCall, probed: CallAnswer): Promise<void> {
-  const failure = unproven(call.name, probed, NO_PROBE);
-  if (!standsForCall(probed)) throw failure;
-  return call.answerAsProbed((answer) => {
-    if (isFailedCall(answer)) return;
-    scope.repeats.noteRefusal(call.name, answer.status);
-    mark(scope, failure.message, answer);
-  });
-}
-
-function mark(scope: TransactionScope, why: string, { status }: CallAnswer): void {
-  scope.setRollbackOnly(new NemconError("NOT_ACTIVE", why, { cause: { status } }));
+function noteRefusal(scope: TransactionScope, call: string, answer: CallAnswer, why: string): void {
+  if (invitesRepeat(answer)) scope.repeats.noteRefusal(call, answer.status);
+  scope.setRollbackOnly(new NemconError("NOT_ACTIVE", why, { cause: { status: answer.status } }));
 }

@@ -4,13 +4,21 @@
  */
 
 import { subscribe } from "node:diagnostics_channel";
-import { Agent, ClientRequest, type IncomingMessage, type RequestOptions } from "node:http";
+import {
+  Agent,
+  request as httpRequest,
+  type ClientRequest,
+  type IncomingMessage,
+  type RequestOptions,
+} from "node:http";
+import { request as httpsRequest } from "node:https";
 import {
   ACCEPT_HEADER,
   describeCall,
   FailedCall,
   OF_BODY,
   PROBE,
+  probeOverHttp,
   standsForCall,
   TICKET_HEADER,
 } from "../../../runtime/values/index.ts";
@@ -61,7 +69,17 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
       accept: request.getHeader(ACCEPT_HEADER)?.toString(),
       isBatch: isBatch(url, firstChunk),
       mayEndEarly: true,
-      probe: async () => answerIn((probed = await withoutContext(() => probe(request, url, call)))),
+      probe: async () =>
+        answerIn(
+          (probed = await withoutContext(() =>
+            probe(
+              request,
+              url,
+              call,
+              answer.expect(() => undefined),
+            ),
+          )),
+        ),
       answerAsProbed: (onAnswer) => answer.replaceBy(probed, onAnswer),
       send: (own, onAnswer) => {
         if (own === null) request.removeHeader(TICKET_HEADER);
@@ -79,33 +97,38 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
   request.destroy(callee.refuse(why));
 }
 
-/**
- * The request holds one of its agent's sockets, which may be the only one. So the probe has a connection of its own, which a
- * copy of that agent opens.
- */
-function probe(request: ClientRequest, url: URL, call: string): Promise<IncomingMessage> {
-  const { agent } = request as ClientRequest & { readonly agent?: Agent };
-  const unlimited = { maxSockets: Number.POSITIVE_INFINITY, maxTotalSockets: Number.POSITIVE_INFINITY };
+/** @param failed rejects if the request ends meanwhile, as when the application cancels it */
+function probe(request: ClientRequest, url: URL, call: string, failed: Promise<void>): Promise<IncomingMessage> {
   const headers = Object.entries(request.getHeaders()).filter(([name]) => !OF_BODY.test(name));
-  const head = new ClientRequest({
+  const options = {
     port: url.port,
     ...optionsByRequest.get(request),
-    protocol: request.protocol,
     host: request.host,
     path: request.path,
-    method: "HEAD",
     headers: { ...Object.fromEntries(headers), [TICKET_HEADER.toLowerCase()]: PROBE },
-    agent: agent && (Object.assign(Object.create(agent), unlimited) as Agent),
-  });
-  request.once("close", () => head.destroy());
-  return new Promise((resolve, reject) => {
-    head.on("error", (error) => reject(FailedCall.unanswered(call, error)));
-    head.on("response", (response) => {
-      if (!standsForCall(answerIn(response))) response.resume();
-      resolve(response);
+    agent: agentBeside(request),
+  };
+  const send = (method: string): Promise<{ readonly status: number; readonly response: IncomingMessage }> =>
+    new Promise((resolve, reject) => {
+      // Some agents of proxies learn the protocol from the stack.
+      const sent = (request.protocol === "https:" ? httpsRequest : httpRequest)({ ...options, method });
+      failed.catch((failure: unknown) => (reject(failure), sent.destroy()));
+      sent.on("error", (error) => reject(FailedCall.unanswered(call, error)));
+      sent.on("response", (response) => resolve({ status: response.statusCode ?? 0, response })).end();
     });
-    head.end();
-  });
+  return probeOverHttp(send, ({ response }) => void response.resume()).then(({ response }) =>
+    standsForCall(answerIn(response)) ? response : response.resume(),
+  );
+}
+
+/** The request holds one of its agent's sockets, which may be the last one. So a copy without limits opens the probe's. */
+function agentBeside(request: ClientRequest): Agent | undefined {
+  const { agent } = request as ClientRequest & { readonly agent?: Agent };
+  if (agent === undefined || ![agent.maxSockets, agent.maxTotalSockets].some(Number.isFinite)) return agent;
+  const unlimited = { maxSockets: Number.POSITIVE_INFINITY, maxTotalSockets: Number.POSITIVE_INFINITY };
+  return Object.assign(Object.create(agent), unlimited, {
+    createConnection: agent.createConnection.bind(agent),
+  }) as Agent;
 }
 
 /** Calls `start` when the headers would be sent, and holds all output, with backpressure, until it calls `release`. */

@@ -1,38 +1,45 @@
 /**
- * Notices the calls of a scope that may write, and go to an address that does not join. No rollback undoes them, so their
+ * Notices the calls of a transaction that may write, and go to an address that does not join. No rollback undoes them, so their
  * transaction must not run again. They are not refused, since error trackers, searches and token endpoints use POST too.
  */
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { ClientRequest } from "node:http";
 import { describeCall, mayWrite, TICKET_HEADER } from "../../../runtime/values/index.ts";
-import { currentScope } from "../core/context.ts";
-import type { TransactionScope } from "../core/scope-ports.ts";
+import { runOf } from "../core/client-transact.ts";
+import { currentContext, currentScope } from "../core/context.ts";
 import { isLoopback } from "./addresses.ts";
 import { urlOfUndici, wordsOfUndici, type UndiciRequest } from "./fetch.ts";
 import { urlOfHttp } from "./http.ts";
 import { isCallToNemcon, type CurrentCallees } from "./ports.ts";
 
-const TICKET = TICKET_HEADER.toLowerCase();
-
 let listeners: (readonly [channel: string, (message: unknown) => void])[] = [];
 
-/** @param call names it, without data */
-export function noteOutsideCall(scope: TransactionScope, call: string): void {
-  scope.once ??= `the call ${call}`;
+/** To be called where the application makes a call. @returns what notes that it has gone out with these header values */
+export function outsideCallHere(call: string): ((headerValues: readonly unknown[]) => void) | null {
+  const context = currentContext();
+  const run = context?.kind === "scope" ? context : runOf(context);
+  if (run === null) return null;
+  const own = context?.kind === "scope" ? context.ticket : null;
+  // A handler may forward its request's headers, with the ticket that it has used itself.
+  const isInvitation = (value: unknown): boolean => value !== own && String(value).startsWith(`${run.transactionId}~`);
+  return (values) => {
+    if (!values.some(isInvitation)) run.once ??= `the call ${call}`;
+  };
 }
 
 /** Patches nothing. */
 export function watchOutsideCalls(currentCallees: CurrentCallees): void {
-  const note = (method: string, urlOf: () => URL | null, hasTicket: () => boolean): void => {
-    const scope = currentScope();
-    const url = scope !== undefined && mayWrite(method) ? urlOf() : null;
-    if (!scope || !url || isCallToNemcon(url.pathname) || currentCallees()?.(url, method)) return;
-    if (isLoopback(url.hostname) && scope.callPorts.includes(url.port)) return;
+  const note = (method: string, urlOf: () => URL | null, headerValues: () => readonly unknown[]): void => {
+    const callees = currentCallees();
+    // An agent opens a tunnel by CONNECT, also for a call that only reads.
+    const url = callees !== null && mayWrite(method) && method !== "CONNECT" ? urlOf() : null;
+    if (!url || isCallToNemcon(url.pathname) || callees?.(url, method)) return;
+    if (isLoopback(url.hostname) && currentScope()?.callPorts.includes(url.port)) return;
     // The path of a webhook is its secret.
-    const call = describeCall(method, { origin: url.origin, pathname: "" });
+    const noteSent = outsideCallHere(describeCall(method, { origin: url.origin, pathname: "" }));
     // The application may still add a ticket to a request of node:http, which leaves in a later tick.
-    process.nextTick(() => hasTicket() || noteOutsideCall(scope, call));
+    process.nextTick(() => noteSent?.(headerValues()));
   };
   for (const [channel, listener] of listeners) unsubscribe(channel, listener);
   listeners = [
@@ -40,8 +47,11 @@ export function watchOutsideCalls(currentCallees: CurrentCallees): void {
       "undici:request:create",
       (message) => {
         const { request } = message as { readonly request: UndiciRequest };
-        const hasTicket = (): boolean => wordsOfUndici(request).some((word) => String(word).toLowerCase() === TICKET);
-        note(request.method, () => urlOfUndici(request), hasTicket);
+        note(
+          request.method,
+          () => urlOfUndici(request),
+          () => wordsOfUndici(request),
+        );
       },
     ],
     [
@@ -51,7 +61,7 @@ export function watchOutsideCalls(currentCallees: CurrentCallees): void {
         note(
           request.method,
           () => urlOfHttp(request),
-          () => request.hasHeader(TICKET),
+          () => [request.getHeader(TICKET_HEADER)],
         );
       },
     ],
@@ -61,9 +71,7 @@ export function watchOutsideCalls(currentCallees: CurrentCallees): void {
         const { headers } = message as { readonly headers: Readonly<Record<string, string | undefined>> };
         const urlOf = (): URL | null =>
           URL.parse(`${headers[":scheme"]}://${headers[":authority"] ?? headers["host"]}${headers[":path"]}`);
-        note(headers[":method"] ?? "GET", urlOf, () =>
-          Object.keys(headers).some((name) => name.toLowerCase() === TICKET),
-        );
+        note(headers[":method"] ?? "GET", urlOf, () => Object.values(headers));
       },
     ],
   ];

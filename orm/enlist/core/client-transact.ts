@@ -36,6 +36,11 @@ function hasRun(context: WorkContext): context is InClientTransact {
   return context?.kind === "unjoined" && "run" in context;
 }
 
+/** @returns null: the context is not that of a running `client.transact` */
+export function runOf(context: WorkContext): TransactRun | null {
+  return hasRun(context) && !context.run.isOver ? context.run : null;
+}
+
 export function isInClientTransact(context: WorkContext): boolean {
-  return hasRun(context) && !context.run.isOver;
+  return runOf(context) !== null;
 }

@@ -147,6 +147,7 @@ class HeldAnswer {
     this.call = call;
     this.metadata = metadata;
     this.verdict = new ResponseVerdict(scope, metadata.get(ACCEPT_HEADER).join());
+    metadata.remove(ACCEPT_HEADER);
     scope.onFailure(() => void this.answer());
   }
 
@@ -167,12 +168,9 @@ class HeldAnswer {
   private async answer(): Promise<void> {
     if (this.isAnswering) return;
     this.isAnswering = true;
-    const { scope, call } = this;
-    const failure = await scope.close().then(
-      () => null,
-      (thrown: unknown) => thrown,
-    );
-    const { reply, status, verdict } = this;
+    const { scope, call, verdict } = this;
+    const failure = await verdict.closed(scope.close());
+    const { reply, status } = this;
     if (status === null || (failure !== null && !verdict.isTrueAfter(failure)))
       return call.sendStatus(statusOf(verdict.replacement(failure), this.metadata));
     // Prepared work has used its ticket up, so a retry with that ticket could only abort the transaction.

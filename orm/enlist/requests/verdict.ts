@@ -39,6 +39,17 @@ export class ResponseVerdict {
     return null;
   }
 
+  /** Waits for the scope's end, and after a failure for its calls, whose answers may forbid a rerun. @returns its failure; null: none */
+  async closed(close: Promise<unknown>): Promise<unknown> {
+    try {
+      await close;
+      return null;
+    } catch (failure) {
+      await Promise.allSettled(this.scope.calls);
+      return failure;
+    }
+  }
+
   /** Whether the handler's response may be sent although its scope has rolled back. */
   isTrueAfter(failure: unknown): boolean {
     const { rollbackMark } = this.scope;

@@ -209,6 +209,14 @@ describe("an atomic request", () => {
     shop.handler = accepting;
     stock.handler = saveAndCall("bank", 409);
     expect(await result(post())).toEqual([201, EVERYWHERE]);
+    // That does not reach the calls of an application that forwards its headers.
+    stock.handler = async ({ call, request }) => {
+      const { "nemcon-accept": accept, "nemcon-ticket": ticket } = request.headers as Record<string, string>;
+      await call("bank", { headers: { ...contextOf(request), "Nemcon-Accept": accept!, "Nemcon-Ticket": ticket! } });
+    };
+    bank.handler = ({ save }) => (save(), 409);
+    expect(await result(post())).toEqual([500, EVERYWHERE]);
+    bank.handler = ({ save }) => save();
     // A client has no say in that.
     shop.handler = saveAndCall("bank", 409);
     expect(await result(post({ "Nemcon-Accept": "409" }))).toEqual([409, EVERYWHERE]);

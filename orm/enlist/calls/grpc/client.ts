@@ -12,7 +12,7 @@ import {
   TICKET_HEADER,
   type CallAnswer,
 } from "../../../../runtime/values/index.ts";
-import { noteOutsideCall } from "../outside.ts";
+import { outsideCallHere } from "../outside.ts";
 import type { Callee, OnAnswer } from "../ports.ts";
 import { currentContext, withoutContext, within } from "../../core/context.ts";
 import {
@@ -79,7 +79,7 @@ export class OutgoingCall implements ChannelCall {
       onReceiveStatus: (status) => within(context, () => listener.onReceiveStatus(status)),
     };
     const [ticket] = metadata.get(TICKET_HEADER);
-    if (callee === null && ticket === undefined && context?.kind === "scope") noteOutsideCall(context, name);
+    if (callee === null) within(context, () => outsideCallHere(name))?.([ticket]);
     if (callee === null || callee.isInvited(ticket)) this.send(metadata, bound);
     // The application may use the same metadata for other calls.
     else void this.sendWithTicket(callee, metadata.clone(), bound);

@@ -78,9 +78,12 @@ def _by_name(headers: Iterable[tuple[Any, Any]]) -> dict[str, str]:
 
 def _checked_accept(scope: Scope, headers: dict[str, str]) -> frozenset[int]:
     try:
-        return accepted_statuses(headers.get(ACCEPT_HEADER.lower()))
+        accepted = accepted_statuses(headers.get(ACCEPT_HEADER.lower()))
     except NemconError as refusal:
         raise scope.fail(refusal) from None
+    # A handler that forwards its request's headers has not accepted what only its caller has.
+    is_forwarded = TICKET_HEADER.lower() in headers and accepted == scope.accepted
+    return frozenset() if is_forwarded else accepted
 
 
 def _refusal(run: Run, detail: str) -> NemconError:

@@ -75,7 +75,7 @@ class Scope(JoinedRequest):
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
         self._call = None if caller is None else caller.call
-        self._accepted = frozenset() if caller is None else caller.accepted
+        self.accepted = frozenset() if caller is None else caller.accepted
         self.call_ports = frozenset() if caller is None else caller.call_ports
         # The statuses that roll the request back even if it has made no call.
         self.rollback_statuses: tuple[int, ...] = ()
@@ -144,7 +144,7 @@ class Scope(JoinedRequest):
         return not self.is_rollback_only
 
     def reports_failure(self, status: int) -> bool:
-        return is_failure(counted_status(status, self.hides_failure), self._accepted)
+        return is_failure(counted_status(status, self.hides_failure), self.accepted)
 
     def response_headers(self, status: int) -> list[tuple[str, str]]:
         """Tells the proxy and the caller what the status does not show."""

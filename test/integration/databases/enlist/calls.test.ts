@@ -297,8 +297,10 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
   /** The gateway answers with `refusals` first. The callee stores the path, and answers with `statuses` first. */
   async function behindGateway(refusals: number[] = [], statuses: number[] = []) {
     const own = open();
+    const gateway = { refusesProbes: true };
     const url = await serveHttp((request, response) => {
-      if (refusals.length > 0) return void response.writeHead(refusals.shift()!).end();
+      const isSpared = request.method === "HEAD" && !gateway.refusesProbes;
+      if (refusals.length > 0 && !isSpared) return void response.writeHead(refusals.shift()!).end();
       return own.callee.service.middleware(request, response, async () => {
         await own.callee.put(request.url! + (statuses.length > 0 ? " refused" : ""));
         response.writeHead(statuses.shift() ?? 200).end();
@@ -306,9 +308,10 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     });
     const { service } = own.naming({ [`${url}/a/`]: "nobody", [`${url}/a/b`]: "called", [`${url}/c`]: "called" });
     const retrying = async () => {
-      for (let tries = 1; tries <= 3; tries += 1) if ((await fetch(`${url}/c?1`).catch(() => null))?.ok) return;
+      for (let tries = 1; tries <= 3; tries += 1)
+        if ((await fetch(`${url}/c?1`, { method: "POST" }).catch(() => null))?.ok) return;
     };
-    return { ...own, url, service, retrying };
+    return { ...own, url, service, retrying, gateway };
   }
 
   test("the longest prefix of whole segments names the participant", async () => {
@@ -346,14 +349,14 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
 
   test.for(Object.entries(POSTS))("a repeat by %s after a gateway's refusal runs the work again", async ([, post]) => {
     const refusals = [429, 401];
-    const { url, service, items } = await behindGateway(refusals);
+    const { url, service, items, gateway } = await behindGateway(refusals);
     let runs = 0;
     const retrying = async () => {
       runs += 1;
       if ((await post(`${url}/c`, "a")) !== 200) await post(`${url}/c`, "a");
     };
-    // The first two refusals meet the probe, and the next one the call itself.
     expect([(await service.transact(retrying)).kind, runs, await items()]).toEqual(["committed", 3, "/c"]);
+    gateway.refusesProbes = false;
     refusals.push(408);
     expect([(await service.transact(retrying)).kind, runs, await items()]).toEqual(["committed", 5, "/c"]);
     refusals.push(429);

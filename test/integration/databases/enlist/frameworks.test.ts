@@ -259,6 +259,15 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
           .use((request: Untyped, response: Untyped) => work(request.path).then((text) => response.send(text)))
           .use((_: Untyped, __: Untyped, response: Untyped, ___: Untyped) => response.send("failed")),
     ],
+    [
+      "Express, behind the middleware in node:http",
+      async (middleware, work) => {
+        const app = need("express")()
+          .use((request: Untyped, response: Untyped) => work(request.path).then((text) => response.send(text)))
+          .use((_: Untyped, __: Untyped, response: Untyped, ___: Untyped) => response.send("failed"));
+        return (request, response) => middleware(request, response, () => app(request, response));
+      },
+    ],
     ["Koa, before the middleware", koaWith(true)],
     ["Koa, after the middleware", koaWith(false)],
     [
@@ -344,6 +353,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     ])
       await expect(transact(call)).rejects.toThrow("is a batch");
     expect(await items()).toBe("");
+    const plain = await serving({ service, put });
+    const lots = () => fetch(`${plain}/?batch=1`, { method: "POST", body: '[{"query":"shoes"}]' });
+    expect((await enlisted({ services: { [plain]: "shop" } }).service.transact(lots)).kind).toBe("committed");
   });
 
   test("client.transact may read, join and work outside", async () => {

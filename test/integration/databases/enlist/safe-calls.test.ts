@@ -6,8 +6,10 @@ import { describe, expect, test } from "vitest";
 import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
 import { patchingHttp } from "../../../orm/globals.ts";
 import { refuse, saying } from "../../../orm/recording.ts";
+
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
+import { NEVER_MS } from "../../../system/processes.ts";
 import { until } from "../cluster.ts";
 import { sharedOrms } from "./servers.ts";
 import { sharedShops } from "./shop.ts";
@@ -188,6 +190,80 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     expect([outcomes, charges]).toMatchObject([outcomes.map(() => ({ reason: "CONFLICT", retryable: false })), 3]);
   });
 
+  test("a charge keeps the work from running again in client.transact, with forwarded headers, and beside a failure", async () => {
+    const { enlisted, naming, serving, client } = open();
+    let charges = 0;
+    const provider = await serveHttp((_, response) => response.end(String((charges += 1))));
+    const [callee, charged, aborted] = [enlisted(), Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const forwarding = await serveHttp((request, response) =>
+      callee.service.middleware(request, response, async () => {
+        await post(provider, { "Nemcon-Ticket": String(request.headers["nemcon-ticket"]) });
+        await callee.pool.query(CONFLICT).catch(() => response.end());
+      }),
+    );
+    const slow = await serving(callee, "slow", () => post(provider).then(() => (charged.resolve(), aborted.promise)));
+    const own = naming({ [slow]: "safe" });
+    const middle = await serving(own, "middle", async () => {
+      const id = own.service.transactionId()!;
+      void post(`${slow}/200`).catch(String);
+      await charged.promise;
+      void until("the abort", async () => (await client.transaction(id)).state === "aborted").then(aborted.resolve);
+      await own.pool.query(CONFLICT);
+    });
+    const losing = await serving(callee, "lost", () => callee.pool.query(CONFLICT));
+    const { service } = naming({ [forwarding]: "safe", [middle]: "safe" });
+    const outcomes = [
+      await service.transact(() => post(forwarding)),
+      await service.transact(() => post(`${middle}/200`)),
+      await client.transact((tx) => post(provider).then(() => tx.on("safe").fetch(`${losing}/200`))),
+    ];
+    expect([outcomes, charges]).toMatchObject([outcomes.map(() => ({ reason: "CONFLICT", retryable: false })), 3]);
+  });
+
+  test("a service that forwards its headers does not accept what only its caller has accepted", async () => {
+    const { enlisted, naming, serving, items } = open();
+    const bank = await serving(enlisted(), "bank");
+    const { service: middle } = naming({ [bank]: "safe" });
+    const stock = await serveHttp((request, response) =>
+      middle.middleware(request, response, () =>
+        post(`${bank}/409`, { "Nemcon-Accept": request.headers["nemcon-accept"]?.toString() ?? "" }).then(() =>
+          response.end(),
+        ),
+      ),
+    );
+    const outcome = await naming({ [stock]: "safe" }).service.transact(() => post(stock, { "Nemcon-Accept": "409" }));
+    expect([outcome.kind, await items()]).toEqual(["aborted", ""]);
+  });
+
+  test("a read is repeated within its run after the body of a gateway's 401 has asked for a new token", async () => {
+    const { enlisted, naming } = open();
+    const callee = enlisted();
+    let valid = 1;
+    const tokens = await serveHttp((_, response) => response.end(String(valid)));
+    const url = await serveHttp((request, response) =>
+      request.headers.authorization === String(valid)
+        ? callee.service.middleware(request, response, () => callee.value("SELECT 1").then(() => response.end("read")))
+        : response.writeHead(401).end("expired"),
+    );
+    const read = async (authorization = "0"): Promise<string> => {
+      const text = await (await fetch(url, { headers: { authorization } })).text();
+      return text === "expired" ? read(await (await fetch(tokens, { method: "POST" })).text()) : text;
+    };
+    const { service } = naming({ [url]: "safe" });
+    // The first 401 answers the probe, and the second one the call itself.
+    for (valid of [1, 2])
+      expect(await service.transact(() => read(), { attempts: 1 })).toMatchObject({ value: "read" });
+  });
+
+  test("a call of node:http that is cancelled during its probe ends at once", async () => {
+    const { naming } = open();
+    const stop = new AbortController();
+    const url = await serveHttp(() => stop.abort());
+    const call = () => once(httpRequest(url, { signal: stop.signal }).end(), "response").catch(String);
+    const outcome = await naming({ [url]: "safe" }).service.transact(call, { timeoutMs: NEVER_MS });
+    expect(outcome).toMatchObject({ reason: "NOT_JOINED", detail: saying("gave no answer") });
+  });
+
   test("a keyed request that has charged gets no 503, after which its client would retry", async () => {
     const { enlisted, serving, asCaller } = open();
     const provider = await serveHttp((_, response) => response.end());
@@ -242,7 +318,8 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     const { enlisted, asCaller, client } = open();
     const { service } = enlisted(asCaller);
     await expect(client.transact(refuse, { key: "event-1" })).rejects.toThrow("needs keyAt");
-    await expect(service.transact(refuse, { key: "event:undefined" })).rejects.toThrow('ends with "undefined"');
+    for (const key of ["event:undefined", "event:null", "undefined:created", "event:[object Object]"])
+      await expect(service.transact(refuse, { key })).rejects.toThrow("in place of an id");
     await expect(service.transact(refuse, { key: undefined as never })).rejects.toThrow("key is undefined");
     await expect(service.transact(refuse, { idempotencyKey: "a" } as never)).rejects.toThrow("Did you mean key?");
   });
