@@ -124,7 +124,7 @@ function probe(request: ClientRequest, url: URL, call: string, failed: Promise<v
 /** The request holds one of its agent's sockets, which may be the last one. So a copy without limits opens the probe's. */
 function agentBeside(request: ClientRequest): Agent | undefined {
   const { agent } = request as ClientRequest & { readonly agent?: Agent };
-  if (agent === undefined || ![agent.maxSockets, agent.maxTotalSockets].some(Number.isFinite)) return agent;
+  if (!(agent instanceof Agent) || ![agent.maxSockets, agent.maxTotalSockets].some(Number.isFinite)) return agent;
   const unlimited = { maxSockets: Number.POSITIVE_INFINITY, maxTotalSockets: Number.POSITIVE_INFINITY };
   return Object.assign(Object.create(agent), unlimited, {
     createConnection: agent.createConnection.bind(agent),
