@@ -381,7 +381,7 @@ describe("under serve", () => {
       /restores orders .*are parked/,
     );
     await expectToRun([...serve, "--restore", ...AGREED]);
-    await during(serve, async (client) => {
+    await during(serve.toSpliced(1, 0, "--messages-keep-ms", "1s"), async (client) => {
       await commit(client, send(3));
       expect(await take(client, "old")).toBe(3);
       const topicOf = async () =>

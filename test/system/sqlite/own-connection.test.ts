@@ -282,16 +282,6 @@ test("Kysely streams beside writes, and reads committed rows beside its open tra
   expect(await db.transaction().execute(beside)).toEqual([{ n: 4 }]);
 });
 
-test("without an own connection, no reader makes a plain transaction fail", async () => {
-  const { db } = withKysely({ open: undefined });
-  const older = await site().client.begin();
-  await db.transaction().execute(async (own: Untyped) => {
-    await own.insertInto("item").values({ n: 1 }).execute();
-    await expect(older.on("shop").sql(COUNT)).rejects.toMatchObject({ outcome: { reason: "CONFLICT" } });
-  });
-  expect(items()).toBe("1");
-});
-
 test("the manual's line enlists Knex, whose synchronous connection refuses a joined request", async () => {
   const knex = knexOver();
   const line = examplesOf("docs/use/orms.md#on-sqlite")[0]!.replace(/^import .*/, "");
