@@ -43,7 +43,7 @@ createServer((request, response) => {
   // A caller's probe asks whether this service joins.
   if (request.headers["nemcon-ticket"] === "probe")
     return void response.writeHead(400, { "Nemcon-Failure": "TICKET_REFUSED" }).end();
-  join(request).then(
+  return void join(request).then(
     (status) => response.writeHead(status).end(status === 200 ? "" : "The item is sold out."),
     ({ message }: Error) => response.writeHead(500, { "Nemcon-Failure": message.replaceAll(/[^ -~]/g, "?") }).end(),
   );

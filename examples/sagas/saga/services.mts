@@ -32,7 +32,7 @@ const server = createServer((request, response) => {
   // A caller's probe asks whether this service joins.
   if (request.headers["nemcon-ticket"] === "probe")
     return void response.writeHead(400, { "Nemcon-Failure": "TICKET_REFUSED" }).end();
-  handle(request).then(
+  return void handle(request).then(
     (answer) => response.end(JSON.stringify(answer)),
     (error: unknown) => response.writeHead(500).end(String(error)),
   );
