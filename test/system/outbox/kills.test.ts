@@ -19,6 +19,9 @@ const WRITERS = 8;
 /** Each round kills every process once. */
 const ROUNDS = byTier({ quick: 1, ci: 1, soak: 6 });
 
+/** A parked message holds the later ones of its key. */
+const isHeld = ([key, n]: readonly unknown[]): boolean => isPoison([key, n]) || isPoison([key, Number(n) - 1]);
+
 interface Victim {
   kill(): Promise<unknown>;
   start(): Promise<unknown>;
@@ -128,9 +131,8 @@ async function expectExchange(group: Group, exchange: Exchange): Promise<void> {
     database.exec("DELETE FROM outage");
     await lateOne.kill();
     await lateOne.start();
-    // The poison messages are parked while the others flow.
-    const isBehindPoison = ([key, n]: unknown[]): boolean => isPoison([key, Number(n) - 1]);
-    while (names.some((name) => effectsOf(name).filter(isBehindPoison).length < POISONED_KEYS.length)) await flows();
+    // The poison messages, and those behind them, are parked while other keys flow.
+    for (const name of names) while ((await parkedOf(name)).length < 2 * POISONED_KEYS.length) await flows();
   }
   stop.abort();
   await Promise.all(writers);
@@ -144,14 +146,14 @@ async function expectExchange(group: Group, exchange: Exchange): Promise<void> {
     await insertMessage(session, "z", 1);
     await group.until("the last message arrives", () => effectsOf(name).some(([key]) => key === "z"));
     const all = [...sent, ["z", 1]];
-    const good = all.filter((each) => !isPoison(each));
+    const good = all.filter((each) => !isHeld(each));
     if (lateOne !== null) {
       await group.until(
         "both have all",
         () => effectsOf(name).length >= good.length && lateOne.effectsOf(name).length >= all.length,
       );
       expect(byKey(lateOne.effectsOf(name))).toEqual(all);
-      expect(await parkedOf(name)).toEqual(all.filter(isPoison));
+      expect(byKey(await parkedOf(name))).toEqual(all.filter(isHeld));
     }
     expect(byKey(effectsOf(name)), `${name}, seed ${firstSeed}`).toEqual(good);
   }

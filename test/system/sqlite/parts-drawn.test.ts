@@ -89,7 +89,8 @@ async function serve(schemas: readonly string[], foldsAll = false) {
     new Database(fileOf(at)).exec(schema).close();
     createTwin(fileOf(at, "twin"), schema);
   }
-  const node = await group.add("one", "serve", ...schemas.map((_, at) => `f${at}=${fileOf(at)}`), "--parts", "allowed");
+  const flags = ["--parts", "allowed", "--recursive-triggers", "off", "--foreign-keys", "on"];
+  const node = await group.add("one", "serve", ...schemas.map((_, at) => `f${at}=${fileOf(at)}`), ...flags);
   await node.start();
   const client = connect(node.address, { defaultTimeoutMs: 60_000 });
   onTestFinished(() => client.close());
