@@ -51,8 +51,8 @@ test.for(
       const connection = new GrpcConnection(`grpc://${address}`);
       return connection.request("branches", null, z.unknown(), signal).finally(() => connection.close());
     },
-    PostgreSQL: examine(`postgres://app@${address}/a`),
-    MariaDB: examine(`mariadb://app@${address}/a`),
+    PostgreSQL: examine(`postgres://app@${address}/a?sslmode=disable`),
+    MariaDB: examine(`mariadb://app@${address}/a?ssl-mode=DISABLED`),
   }),
 )("connections of %s share one lookup of a name", async ([, connect]) => {
   const open = new Set<Answer>();

@@ -101,6 +101,6 @@ test("an update of one row by its rowid is planned with a key, too", () => {
   const bench = new Bench(SCHEMA);
   bench.prepareAll([{ transaction: id(1), operations: add(1), key: key("a") }]);
   expect(bench.resource.ways).toEqual({ planned: 1, grouped: 0, alone: 0 });
-  expect(bench.resource.locks(id(1))).toHaveLength(3);
+  expect(bench.resource.locks(id(1))).toHaveLength(4);
   bench.close();
 });
