@@ -4,6 +4,7 @@
  */
 
 import { describe, expect, test } from "vitest";
+import { AMBIGUOUS_EFFECT } from "../../../orm/enlist/effects/local-effects.ts";
 import { rules, type ContractCase } from "../../contract/cases.ts";
 import { PLANNED_ABORT, play, requestsOf } from "../../contract/play.ts";
 import { sqlitePuppets } from "../../contract/puppets/sqlite.ts";
@@ -17,6 +18,9 @@ import { openSite } from "./site.ts";
 const need = sharedOrms("knex", "typeorm");
 const site = shared("contract-sqlite", () => openSite(SCHEMA));
 const cases = rules.flatMap((rule) => rule.cases).filter(({ database }) => database === undefined);
+/** An ORM hides who sends a raw BEGIN, so nothing proves whose effects its rollback undoes, and the request is refused. */
+const UNDOES_EFFECTS =
+  /^(a local rollback drops its|a rollback to a savepoint drops the|after-commit work sees the commit)/;
 
 describe.each(Object.entries(sqlitePuppets))("%s", (name, start) => {
   const puppet = shared(`puppet-${name}`, () =>
@@ -55,8 +59,15 @@ describe.each(Object.entries(sqlitePuppets))("%s", (name, start) => {
   });
 
   test.for(cases.filter(({ sent }) => sent !== undefined))("$case", async (given) => {
-    await run(given, requestsOf(given));
-    expect(await takeMessages(site().client, "shop")).toEqual(given.sent);
+    const [first] = await run(given, requestsOf(given));
+    const sent = await takeMessages(site().client, "shop");
+    if (name !== "open" && UNDOES_EFFECTS.test(given.case)) {
+      expect([first?.outcome, sent]).toEqual([expect.stringContaining(AMBIGUOUS_EFFECT), []]);
+      // Only the work for an abort may have written.
+      expect(site().rows("SELECT n FROM seen WHERE n NOT IN (100, 1000)")).toEqual([]);
+      return;
+    }
+    expect(sent).toEqual(given.sent);
     await expect.poll(() => site().rows(`SELECT ${given.holds}`)).toEqual([[1]]);
   });
 });
