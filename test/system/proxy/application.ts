@@ -67,7 +67,10 @@ export class Application {
 
   private async serve(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
     if (request.headers["nemcon-ticket"] === "probe")
-      return response.writeHead(400, this.joins ? { "Nemcon-Failure": "TICKET_REFUSED No ticket." } : {}).end();
+      return response
+        .writeHead(400, { "Content-Length": 0, ...(this.joins && { "Nemcon-Failure": "TICKET_REFUSED No ticket." }) })
+        .end();
+    this.server.emit("visit", request, response);
     this.seen.push(request);
     if (request.headers["nemcon-ticket"] === undefined) return this.plain(request, response);
     const reply = await this.join(request).catch(({ message }: Error): Reply => ({

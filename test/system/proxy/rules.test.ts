@@ -417,13 +417,13 @@ describe("an atomic request", () => {
   test("waits for a call that its application has not awaited", async () => {
     const arrived = Promise.withResolvers<void>();
     shop.handler = ({ save, call }) => (save(), void call("stock"), arrived.promise);
-    const answered = once(shop.server, "request").then(([, response]) => once(response, "finish"));
+    const answered = once(shop.server, "visit").then(([, response]) => once(response, "finish"));
     stock.handler = (visit) => (arrived.resolve(), answered.then(() => saveAndCall("bank")(visit)));
     expect(await result(post())).toEqual([201, EVERYWHERE]);
   });
 
   test("waits for a call whose body arrives after the application's answer", async () => {
-    const answered = once(shop.server, "request").then(([, response]) => once(response, "finish"));
+    const answered = once(shop.server, "visit").then(([, response]) => once(response, "finish"));
     const begun = Promise.withResolvers<ClientRequest>();
     shop.handler = async ({ save, request }) => {
       save();
