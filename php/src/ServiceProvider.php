@@ -13,7 +13,6 @@ use Illuminate\Mail\Events\MessageSending;
 use Illuminate\Session\Middleware\StartSession;
 use Illuminate\Support\Defer\DeferredCallbackCollection;
 use Illuminate\Support\ServiceProvider as BaseServiceProvider;
-use Nemcon\Laravel\Internal\Calls;
 use Nemcon\Laravel\Internal\Current;
 use Nemcon\Laravel\Internal\HeldCallbacks;
 use Nemcon\Laravel\Internal\HeldMail;
@@ -25,6 +24,7 @@ use Nemcon\Laravel\Internal\ReadOnlyCall;
 use Nemcon\Laravel\Internal\RecountingRateLimiter;
 use Nemcon\Laravel\Internal\Sessions\SessionHandler;
 use Nemcon\Laravel\Internal\TransactionsManager;
+use Nemcon\Laravel\Internal\WatchedRequest;
 
 /** Installs the package. Laravel discovers it, so an application names it only if it has turned discovery off. */
 final class ServiceProvider extends BaseServiceProvider
@@ -39,7 +39,7 @@ final class ServiceProvider extends BaseServiceProvider
         $this->app->singleton(Factory::class, fn ($app) => new class ($app['events']) extends Factory {
             protected function newPendingRequest()
             {
-                return parent::newPendingRequest()->withMiddleware(Calls::watch(...));
+                return WatchedRequest::from(parent::newPendingRequest());
             }
         });
         $this->app->extend(RateLimiter::class, RecountingRateLimiter::replace(...));

@@ -32,7 +32,11 @@ final class Calls
     public static function watch(callable $send): Closure
     {
         return function (RequestInterface $call, array $options) use ($send) {
-            $part = Current::$part;
+            // The application's own handler may have this middleware already.
+            if (isset($options[self::class])) {
+                return $send($call, $options);
+            }
+            [$part, $options[self::class]] = [Current::$part, true];
             $named = $part ? self::enter($part, $call) : null;
             $sent = $named
                 ? self::sendNamed($part, $named, $call->withoutHeader('Nemcon-Context'), $options, $send)
@@ -46,11 +50,18 @@ final class Calls
         };
     }
 
+    /** @return ?string null unless the address is a named service's */
+    public static function participantAt(UriInterface $uri): ?string
+    {
+        $services = Settings::services();
+        return $services["{$uri->getHost()}:" . self::portOf($uri)] ?? $services["{$uri->getHost()}:"] ?? null;
+    }
+
     /** @return ?NamedCall null unless the address is a named service's */
     private static function enter(Part $part, RequestInterface $call): ?NamedCall
     {
-        [$uri, $services] = [$call->getUri(), $part->failingOnError(Settings::services(...))];
-        $participant = $services["{$uri->getHost()}:" . self::portOf($uri)] ?? $services["{$uri->getHost()}:"] ?? null;
+        $uri = $call->getUri();
+        $participant = $part->failingOnError(fn () => self::participantAt($uri));
         if ($participant === null) {
             return null;
         }

@@ -3,48 +3,41 @@
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
+use Illuminate\Database\Eloquent\Collection;
 use Illuminate\Database\Eloquent\Model;
-use Illuminate\Events\NullDispatcher;
-use Nemcon\Laravel\Failure;
 use WeakMap;
 
 /**
- * Keeps what a run has changed in its models from its rerun, which would otherwise repeat or skip a write. It stands
- * before the models' dispatcher, since a listener that returns a value hides an event from later ones.
+ * Keeps what a run has changed in its models from its rerun, which would otherwise repeat or skip a write. A model is
+ * an earlier one if it was made or loaded before the run.
  *
  * @internal
  */
-final class EarlierModels extends NullDispatcher
+final class EarlierModels
 {
-    private const STATE = ['attributes', 'original', 'changes', 'exists', 'wasRecentlyCreated'];
+    private const SAVES = ['save', 'delete', 'incrementOrDecrement'];
+    private const STATE = ['attributes', 'original', 'changes', 'previous', 'exists', 'wasRecentlyCreated'];
 
     /** @var WeakMap<Model, true> */
-    private WeakMap $loaded;
+    private WeakMap $own;
     /** @var WeakMap<Model, array<string, mixed>> each one's state before its first save */
     private WeakMap $states;
+    /** @var WeakMap<Model, array<string, mixed>> each one's relations before its first query */
+    private WeakMap $relations;
 
-    /** @param ?self $previous that of the run before */
-    public function __construct(private Part $part, private ?self $previous)
+    /** @param Closure(Model): void $onEarlier gets each earlier model before its first save */
+    public function __construct(private Closure $onEarlier)
     {
-        parent::__construct(Model::getEventDispatcher() ?? new NullDispatcher(app('events')));
-        [$this->loaded, $this->states] = [new WeakMap(), new WeakMap()];
-        // The application may have kept a model, and must not take its values for saved ones.
-        foreach ($previous->states ?? [] as $model => $_) {
-            $model->exists && $model->setRawAttributes($model->getRawOriginal());
-        }
+        [$this->own, $this->states, $this->relations] = [new WeakMap(), new WeakMap(), new WeakMap()];
     }
 
     public function watch(Closure $work): mixed
     {
-        Model::setEventDispatcher($this);
-        try {
-            return $work();
-        } finally {
-            Model::setEventDispatcher($this->dispatcher);
-        }
+        $noteMade = fn (Model $model) => $this->own[$model] = true;
+        return ModelWatch::during($work, $noteMade, $this->noteQuery(...));
     }
 
-    /** Makes each model as new or as changed as it was before its first save. */
+    /** After an abort, each saved model is new or changed again, and keeps its values, as a form needs them. */
     public function undo(): void
     {
         foreach ($this->states as $model => $state) {
@@ -54,27 +47,40 @@ final class EarlierModels extends NullDispatcher
                 }
             })->call($model);
         }
+        foreach ($this->relations as $model => $relations) {
+            isset($this->own[$model]) || $model->setRelations($relations);
+        }
     }
 
-    public function dispatch($event, $payload = [], $halt = false)
+    /** Before a rerun it loses them, and what it has loaded, since the application may have kept the model. */
+    public function forget(): void
     {
-        $name = is_string($event) && $this->part->isOpen() ? strtok($event, ':') : null;
-        match ($name) {
-            'eloquent.retrieved' => $this->loaded[$payload] = true,
-            'eloquent.saving', 'eloquent.updating', 'eloquent.deleting' => $this->noteSave($payload),
-            default => null,
-        };
-        return $this->dispatcher->dispatch($event, $payload, $halt);
+        foreach ($this->states as $model => $_) {
+            $model->exists && $model->setRawAttributes($model->getRawOriginal());
+        }
+        foreach ($this->relations as $model => $relations) {
+            $model->setRelations($relations);
+        }
     }
 
-    public function until($event, $payload = [])
+    private function noteQuery(array $frames): void
     {
-        return $this->dispatch($event, $payload, true);
+        foreach ($frames as $frame) {
+            $object = $frame['object'] ?? null;
+            if ($object instanceof Model) {
+                $this->noteRelations($object);
+                in_array($frame['function'], self::SAVES, true) && $this->noteSave($object);
+            } elseif ($object instanceof Collection && $frame['function'] === 'load') {
+                array_map($this->noteRelations(...), $object->all());
+            }
+        }
     }
 
-    public function push($event, $payload = [])
+    private function noteRelations(Model $model): void
     {
-        $this->dispatcher->push($event, $payload);
+        // The work may add to a collection that is loaded already.
+        $copy = fn ($related) => $related instanceof Collection ? clone $related : $related;
+        $this->relations[$model] ??= array_map($copy, $model->getRelations());
     }
 
     private function noteSave(Model $model): void
@@ -84,16 +90,6 @@ final class EarlierModels extends NullDispatcher
         }
         $all = (fn () => get_object_vars($this))->call($model);
         $this->states[$model] = array_intersect_key($all, array_flip(self::STATE));
-        // No event tells when a new model was made.
-        if ($model->exists ? !isset($this->loaded[$model]) : $this->previous?->hasSaved($model)) {
-            $this->part->noteLasting('a save of an earlier model of ' . $model::class);
-            $why = 'CONFLICT The first run has aborted. Load or make the model within the function.';
-            $this->previous && $this->part->fail(new Failure($why));
-        }
-    }
-
-    private function hasSaved(Model $model): bool
-    {
-        return isset($this->states[$model]) || $this->previous?->hasSaved($model);
+        isset($this->own[$model]) || ($this->onEarlier)($model);
     }
 }

@@ -5,6 +5,7 @@ namespace Nemcon\Laravel\Internal;
 use Closure;
 use GuzzleHttp\Promise\PromiseInterface;
 use Illuminate\Contracts\Bus\Dispatcher;
+use Illuminate\Database\Eloquent\Model;
 use Illuminate\Foundation\Bus\PendingDispatch;
 use Nemcon\Laravel\Failure;
 use Nemcon\Laravel\Internal\Queues\HeldQueue;
@@ -102,7 +103,8 @@ final class Transaction
             return $opened;
         }
         $part = new Part(app('db')->connection(), $opened['ticket'] ?? null, 'unproxied', [], $run);
-        $this->models = new EarlierModels($part, $this->models);
+        $this->models?->forget();
+        $this->models = new EarlierModels(fn (Model $model) => $this->noteEarlierSave($part, $model));
         $dropJobs = self::noteJobsAfterResponse();
         $ending = $this->workIn($part);
         self::$expected[$site] = array_slice($run->targets(), 0, self::MOST_TICKETS_AHEAD);
@@ -112,6 +114,15 @@ final class Transaction
         $part->settle($outcome);
         $outcome === 'aborted' && $this->models->undo();
         return $answer;
+    }
+
+    /** A rerun would compute on what an aborted run has left in that model. */
+    private function noteEarlierSave(Part $part, Model $model): void
+    {
+        $part->noteLasting('a save of an earlier model of ' . $model::class);
+        if (isset($this->fields['past'])) {
+            $part->fail(new Failure('CONFLICT The first run has aborted. Load or make the model within the function.'));
+        }
     }
 
     /** @return Closure drops the jobs that `afterResponse()` has added since. They are in no queue. */

@@ -8,6 +8,7 @@ use DomainException;
 use Error;
 use Exception;
 use Illuminate\Database\Eloquent\Model;
+use Illuminate\Database\Eloquent\Relations\HasMany;
 use Illuminate\Http\Request;
 use Illuminate\Support\Facades\{DB, Http, Route};
 use Nemcon\Laravel\{Failure, Nemcon};
@@ -20,6 +21,11 @@ final class Item extends Model
     protected $primaryKey = 'name';
     protected $keyType = 'string';
     protected $guarded = [];
+
+    public function twins(): HasMany
+    {
+        return $this->hasMany(self::class, 'name', 'name');
+    }
 }
 
 final class Note
@@ -40,6 +46,7 @@ final class Steps
     public int $status = 200;
     public ?Item $item = null;
     public ?Item $kept = null;
+    public mixed $other = null;
 
     public function transact(array $asked): array
     {

@@ -34,7 +34,8 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       return `FIRST CALL ${shop().origins.plain}/`;
     };
 
-    const EARLIER = `EVAL Item::saving(fn () => true); $this->item = Item::create(['name' => 'a'])`;
+    const EARLIER = `EVAL Item::saving(fn () => true); $this->item = Item::create(['name' => 'a']);
+      $this->other = new Item(['name' => 'c'])`;
     const RENAME = "$it->name === 'a' && $it->update(['name' => 'b'])";
     test.for([
       ["a new model", () => ["EVAL ($this->kept ??= new Item(['name' => 'b']))->save()", conflicting()]],
@@ -43,12 +44,69 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
         "a change before the conflict",
         () => ["EVAL $this->item->name .= 'b'", conflicting(), "FIRST RAISE", "EVAL $this->item->save()"],
       ],
+      [
+        "a change of an earlier model that is new",
+        () => ["EVAL $this->other->name .= 'b'", conflicting(), "FIRST RAISE", "EVAL $this->other->save()"],
+      ],
+      [
+        "a change that is saved quietly",
+        () => ["EVAL $this->item->name .= 'b'", conflicting(), "FIRST RAISE", "EVAL $this->item->saveQuietly()"],
+      ],
     ] as const)("no rerun loses or doubles a write by %s", async ([, steps]) => {
       expect(await outcomeOf([...steps()], { before: EARLIER })).toMatchObject({
         ended: "CONFLICT",
         runs: 2,
         items: "orders.a",
       });
+    });
+
+    test.for([
+      ["a quiet save", "$this->item->fill(['name' => 'b'])->saveQuietly()"],
+      ["a quiet deletion", "Item::withoutEvents(fn () => $this->item->delete())"],
+      ["the first save", "$this->other->save()"],
+    ] as const)("work does not run again after %s of an earlier model", async ([, code]) => {
+      const options = { before: EARLIER, after: "EVAL return [$this->item->exists, $this->other->exists]" };
+      expect(await outcomeOf([`EVAL ${code}`, conflicting()], options)).toMatchObject({
+        ended: "CONFLICT",
+        detail: saying("an earlier model of"),
+        runs: 1,
+        after: [true, false],
+        items: "orders.a",
+      });
+    });
+
+    test.for([
+      ["an earlier model", "$this->item"],
+      ["a collection of earlier models", "$this->item->newCollection([$this->item])->loadMissing('twins')[0]"],
+      ["a model that it keeps", "($this->kept ??= new Item(['name' => 'a']))"],
+    ] as const)("a rerun does not read the relation that an aborted run has loaded into %s", async ([, model]) => {
+      const steps = ["FIRST DELETE FROM item", `EVAL ${model}->twins`, conflicting()];
+      const options = { before: EARLIER, returnsLast: true };
+      expect(await outcomeOf([...steps, `EVAL return ${model}->twins->count()`], options)).toMatchObject({
+        runs: 2,
+        value: 1,
+      });
+    });
+
+    const HTTP = String.raw`\Illuminate\Support\Facades\Http`;
+    test.for([
+      ["client", String.raw`setClient(new \GuzzleHttp\Client())`],
+      ["stack of handlers", String.raw`withOptions(['handler' => \GuzzleHttp\HandlerStack::create()])`],
+      ["handler", String.raw`withOptions(['handler' => new \GuzzleHttp\Handler\CurlHandler()])`],
+      ["client from Laravel", `setClient(${HTTP}::buildClient())`],
+    ] as const)("a call with the application's own %s takes effect only with the rest", async ([, choice]) => {
+      const body = `['steps' => ["INSERT INTO item VALUES ('b')"]]`;
+      const call = `EVAL ${HTTP}::${choice}->post('${shop().originOf("stock")}/', ${body})`;
+      expect(await outcomeOf([call, "RAISE"])).toMatchObject({ ended: "own error", items: "" });
+      expect(await outcomeOf([call])).toMatchObject({ ended: "committed", items: "stock.b" });
+    });
+
+    test("a call that the work has not waited for never takes effect alone", async () => {
+      const body = `['steps' => ["INSERT INTO item VALUES ('b')"]]`;
+      const call = `EVAL return $this->other = ${HTTP}::async()->post('${shop().originOf("stock")}/', ${body})`;
+      const after = "TRY EVAL $this->other->wait()";
+      expect(await outcomeOf([call], { returnsLast: true })).toMatchObject({ detail: saying("a promise"), items: "" });
+      expect(await outcomeOf([call, "RAISE"], { after })).toMatchObject({ ended: "own error", items: "" });
     });
 
     test("a returned dispatch counts only in the run that commits", async () => {
