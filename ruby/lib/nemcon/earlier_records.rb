@@ -20,7 +20,7 @@ module Nemcon
         ruby2_keywords name
       end
 
-      def association(name) = super.tap { EarlierRecords.current&.note_association(self, _1) }
+      def association(name) = super.tap { EarlierRecords.current&.note_association(_1) }
 
       # Returns what makes the record as new or as changed as it is now, like a rollback of Active Record.
       def nemcon_undoing
@@ -45,11 +45,30 @@ module Nemcon
       end
     end
 
-    # Shows a run each relation that it loads.
+    # Shows a run each relation that keeps what it reads, as it does for `first` and `take` too.
     module Relation
-      def load(...)
-        EarlierRecords.current&.note_relation(self) unless loaded?
-        super
+      READS = %i[load find_nth find_take].freeze
+      HOOKS = [*READS, :reset].freeze
+
+      READS.each do |name|
+        define_method(name) do |*arguments, &block|
+          EarlierRecords.current&.note_relation(self) unless loaded?
+          super(*arguments, &block)
+        end
+      end
+      private :find_nth, :find_take
+    end
+
+    # Shows a run each collection that it reads or changes through a proxy, which the application may have kept.
+    module Collection
+      USES = %i[load_target size concat create create! build add_to_target delete destroy delete_all replace].freeze
+
+      USES.each do |name|
+        define_method(name) do |*arguments, &block|
+          EarlierRecords.current&.note_association(self)
+          super(*arguments, &block)
+        end
+        ruby2_keywords name
       end
     end
 
@@ -58,6 +77,7 @@ module Nemcon
       @on_earlier = on_earlier
       @own = ObjectSpace::WeakMap.new
       @relations = ObjectSpace::WeakMap.new
+      @own_associations = ObjectSpace::WeakMap.new
       @undoings = {}.compare_by_identity
       @associations = {}.compare_by_identity
     end
@@ -73,8 +93,8 @@ module Nemcon
       @undoings[record] = record.nemcon_undoing
     end
 
-    def note_association(owner, association)
-      return if @own.key?(owner)
+    def note_association(association)
+      return @own_associations[association] = true if @own.key?(association.owner)
 
       @associations[association] ||= association.instance_variables.to_h do |name|
         [name, association.instance_variable_get(name).then { _1.is_a?(Array) || _1.is_a?(Set) ? _1.dup : _1 }]
@@ -84,14 +104,18 @@ module Nemcon
     # After an abort, each saved record keeps its values, as a form needs them.
     def undo
       @undoings.each_value(&:call)
-      @relations.each_key(&:reset)
+      # The `reset` of a proxy would also drop the records that were built in its association.
+      @relations.each_key { _1.is_a?(ActiveRecord::Associations::CollectionProxy) ? _1.reset_scope : _1.reset }
       @associations.each do |association, usual|
         association.instance_variables.each { association.instance_variable_set(_1, usual[_1]) }
       end
     end
 
-    # Before a rerun it loses them, since the application may have kept the record.
-    def forget = @undoings.each_key(&:restore_attributes)
+    # Before a rerun it loses them, and what it has loaded, since the application may have kept the record.
+    def forget
+      @undoings.each_key(&:restore_attributes)
+      @own_associations.each_key(&:reset)
+    end
   end
   private_constant :EarlierRecords
 end

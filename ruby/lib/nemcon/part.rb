@@ -40,6 +40,7 @@ module Nemcon
       @run = run || Run.new({ ticket: @ticket, call: env["HTTP_NEMCON_CALL"].to_s.scrub })
       @calls = []
       @statement_count = 0
+      FaradayAdapters.watch
     end
 
     # Returns the handler's response, unless the transaction has to abort for a cause that the handler may not know.
@@ -109,6 +110,20 @@ module Nemcon
       return if @ended_at && committed?
 
       failing_part_on_error { @run.enter({ participant: participant, address: origin }, description) }
+    end
+
+    # Takes a call that is about to leave without a ticket.
+    def check_unseen_call(client, method, url)
+      return if @ended_at && committed?
+
+      if failing_part_on_error { @run.services }.participant_at(url.hostname, url.port)
+        refuse("A call by #{client} gets no ticket, so it would commit alone at a named service. " \
+               "Use the adapter :net_http, or call within Nemcon.outside.")
+      end
+      return if Middleware::SAFE_METHODS.include?(method)
+      return if Calls::LOOPBACK.include?(url.hostname) && call_port?(url.port)
+
+      note_lasting("#{method} #{url.scheme}://#{url.host}:#{url.port}")
     end
 
     def note_redirect(location) = @redirect = Services.uri(location.to_s)

@@ -13,6 +13,7 @@ require_relative "connection_settings"
 require_relative "earlier_records"
 require_relative "effects"
 require_relative "failure"
+require_relative "faraday_adapters"
 require_relative "graphql"
 require_relative "hooks"
 require_relative "log"
@@ -57,7 +58,9 @@ module Nemcon
       adapters = ActiveRecord::ConnectionAdapters
       Requirements.prepend_to(self, %i[committed! rolledback!], Record)
       Requirements.prepend_to(self, EarlierRecords::Record::HOOKS, EarlierRecords::Record)
-      Requirements.prepend_to(ActiveRecord::Relation, %i[load reset], EarlierRecords::Relation)
+      Requirements.prepend_to(ActiveRecord::Relation, EarlierRecords::Relation::HOOKS, EarlierRecords::Relation)
+      collections = ActiveRecord::Associations::CollectionAssociation
+      Requirements.prepend_to(collections, EarlierRecords::Collection::USES, EarlierRecords::Collection)
       Requirements.prepend_to(ActiveRecord::SchemaDumper, %i[ignored?], SchemaDump)
       Requirements.prepend_to(adapters::AbstractAdapter, %i[log transaction expire add_transaction_record], Connection)
       Requirements.prepend_to(adapters::ConnectionHandler, %i[retrieve_connection_pool], Replicas)

@@ -95,6 +95,12 @@ class StepsController < ActionController::API
     Nemcon.on_abort { @own[:hooks] += "aborted;" }
   end
 
+  # The newest Ruby takes them from the installed one, since they have no compiled code.
+  def load_faraday
+    $LOAD_PATH.concat(Dir["/usr/share/rubygems-integration/all/gems/{faraday,excon,multipart-post}-*/lib"])
+    require "faraday"
+  end
+
   def call(kind, target)
     address, body = target.split(" ", 2)
     url = URI(address)

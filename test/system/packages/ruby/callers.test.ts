@@ -48,7 +48,7 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
     });
 
     const EARLIER = `EVAL Item.has_many :twins, class_name: "Item", foreign_key: "name", primary_key: "name"
-      @item = Item.create!(name: "a"); @all = Item.all`;
+      @item = Item.create!(name: "a"); @all = Item.all; @twins = @item.twins; @new = Item.new(name: "c")`;
     const RENAME = `{ _1.update!(name: "b") if _1.name == "a" }`;
     test.for([
       ["an earlier record's association", () => [`EVAL @item.twins.each ${RENAME}`, conflicting()], "committed", "b"],
@@ -60,10 +60,51 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
         "CONFLICT",
         "a",
       ],
+      [
+        "a change of an earlier record that is new",
+        () => ['EVAL @new.name += "b"', conflicting(), "FIRST RAISE", "EVAL @new.save!"],
+        "CONFLICT",
+        "a",
+      ],
       ["a write without callbacks", () => ['EVAL @item.update_column(:name, "b")', conflicting()], "CONFLICT", "a"],
       ["an interrupt", () => ['EVAL @all.update_all(name: "b")', conflicting(), "FIRST PANIC"], "panicked", "a"],
     ] as const)("no rerun loses or doubles a write by %s", async ([, steps, ended, name]) => {
       expect(await outcomeOf([...steps()], { before: EARLIER })).toMatchObject({ ended, items: `orders.${name}` });
+    });
+
+    test.for([
+      ["the first record of an earlier relation", "@all.first"],
+      ["any record of an earlier relation", "@all.take"],
+      ["an earlier collection", "@twins.max_by(&:name)"],
+      ["the first record of an earlier collection", "@twins.first"],
+      ["an association of a record that it keeps", '(@kept ||= Item.find("a")).twins.max_by(&:name)'],
+    ] as const)("a rerun does not read what an aborted run has loaded as %s", async ([, code]) => {
+      const read = `EVAL ${code}.then { _1.equal?(@earlier) || !(@earlier = _1) }`;
+      const options = { before: EARLIER, returnsLast: true };
+      expect(await outcomeOf([`FIRST ${read}`, conflicting(), read], options)).toMatchObject({ runs: 2, value: false });
+    });
+
+    test("Faraday's call gets a ticket by Net::HTTP, and is refused by another adapter", async () => {
+      const call = (adapter: string, origin = shop().originOf("stock")) =>
+        `EVAL Faraday.new { _1.adapter :${adapter} }.post("${origin}/", { steps: ["INSERT INTO item VALUES ('b')"] }.to_json, "Content-Type" => "text/plain")`;
+      const options = { before: "EVAL load_faraday" };
+      expect(await outcomeOf([call("net_http"), "RAISE"], options)).toMatchObject({ ended: "own error", items: "" });
+      expect(await outcomeOf([call("net_http")])).toMatchObject({ ended: "committed", items: "stock.b" });
+      expect(await outcomeOf([`TRY ${call("excon")}`])).toMatchObject({ detail: saying("Adapter::Excon"), items: "" });
+      expect(await outcomeOf([call("excon", shop().origins.outside), conflicting()])).toMatchObject({
+        ended: "CONFLICT",
+        runs: 1,
+      });
+    });
+
+    test("a signal during the commit waits for the outcome, and for the hooks", async () => {
+      const signal = `EVAL worker = Thread.current
+        TracePoint.new(:call) { |at| (at.disable; worker.raise(NotImplementedError)) if at.method_id == :ask }.enable(target_thread: worker)`;
+      expect(await outcomeOf([CREATE, "HOOKS", signal])).toMatchObject({
+        ended: "panicked",
+        hooks: "committed;",
+        items: "orders.a",
+      });
     });
 
     test("an unknown thread's write to a named service is not sent", async () => {
