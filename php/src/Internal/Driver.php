@@ -38,6 +38,12 @@ abstract class Driver
         rescue($this->rollBack(...), report: false);
     }
 
+    /** @return ?string `committed` or `aborted`, if the database knows how the prepared part has ended */
+    public function outcome(): ?string
+    {
+        return null;
+    }
+
     /** @return string what the database gets in place of the application's text */
     public function translate(string $text): string
     {

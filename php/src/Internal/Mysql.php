@@ -19,8 +19,9 @@ use WeakReference;
  */
 final class Mysql extends Driver
 {
-    private const TICKET_QUERY = 'SELECT state, first, last, abandon, unsafe_tables, @@transaction_isolation, '
-        . '@@sql_mode, @@autocommit, CONNECTION_ID() FROM nemcon_tickets WHERE hash = SHA2(%s, 256)';
+    private const TICKET_QUERY = 'SELECT state, first, last, abandon, outcome, unsafe_tables, '
+        . '@@transaction_isolation, @@sql_mode, @@autocommit, CONNECTION_ID() '
+        . 'FROM nemcon_tickets WHERE hash = SHA2(%s, 256)';
     private const DENIED_ERRORS = [1142, 1143];
     private const NO_TICKETS_ERRORS = [...self::DENIED_ERRORS, 1146];
     private const CANCELLED_ERROR = 1317;
@@ -34,6 +35,7 @@ final class Mysql extends Driver
 
     private string $last;
     private string $abandon;
+    private string $outcomeQuery;
     private string $level;
     private int $connectionId;
     /** @var list<string> */
@@ -90,8 +92,10 @@ final class Mysql extends Driver
         if ($this->pdo->getAttribute(PDO::ATTR_ERRMODE) !== PDO::ERRMODE_EXCEPTION) {
             $this->part->refuse('The connection needs PDO::ERRMODE_EXCEPTION.');
         }
-        [$state, $first, $this->last, $this->abandon, $unsafe, $this->level, $modes, $autocommit, $this->connectionId]
-            = $this->readTicket()
+        [
+            $state, $first, $this->last, $this->abandon, $this->outcomeQuery, $unsafe,
+            $this->level, $modes, $autocommit, $this->connectionId,
+        ] = $this->readTicket()
             ?? throw new Failure('TICKET_REFUSED This ticket is unknown, over, or not for this database.');
         $state === 'unused' || throw new Failure('TICKET_REFUSED This ticket has been used.');
         $autocommit || $this->part->refuse('The connection needs autocommit.');
@@ -106,6 +110,12 @@ final class Mysql extends Driver
     {
         $this->runList($this->last, 'INVALID_REQUEST');
         self::$isInXa = false;
+    }
+
+    public function outcome(): ?string
+    {
+        $state = self::secondConnection($this->db)->query($this->outcomeQuery)->fetchColumn();
+        return in_array($state, ['committed', 'aborted'], true) ? $state : null;
     }
 
     public function translate(string $text): string

@@ -129,6 +129,17 @@ final class Part
         $this->runDeferred();
     }
 
+    /** @return string `committed`, `aborted` or `unknown`, as the database has it for a prepared part */
+    public function outcomeInDatabase(): string
+    {
+        try {
+            return $this->driver?->outcome() ?? 'unknown';
+        } catch (Throwable $error) {
+            logger()->error("nemcon: The database can't tell the outcome: {$error->getMessage()}");
+            return 'unknown';
+        }
+    }
+
     public function failure(): ?Failure
     {
         return $this->failure;

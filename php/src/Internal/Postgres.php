@@ -25,6 +25,8 @@ final class Postgres extends Driver
 
     private string $last;
     private ?int $backend = null;
+    /** The server's number of the transaction. */
+    private int $number;
     /** @var list<list<int|string|null>> statements with their values */
     private array $found = [];
     private bool $hasRead = false;
@@ -48,10 +50,10 @@ final class Postgres extends Driver
     {
         $this->begin();
         $join = $this->pdo->prepare(
-            "SELECT nemcon.join_checked(?), current_setting('transaction_isolation'), pg_backend_pid()"
+            "SELECT nemcon.join_checked(?), current_setting('transaction_isolation'), pg_backend_pid(), txid_current()"
         );
         $join->execute([$this->ticket]);
-        [$this->last, $level, $this->backend] = $join->fetch(PDO::FETCH_NUM);
+        [$this->last, $level, $this->backend, $this->number] = $join->fetch(PDO::FETCH_NUM);
         $this->watchesSnapshot = !str_starts_with($level, 'read ') && !config('nemcon.one_snapshot');
     }
 
@@ -85,6 +87,17 @@ final class Postgres extends Driver
         }
         $this->pdo->exec($this->last);
         $this->rollBack();
+    }
+
+    public function outcome(): ?string
+    {
+        try {
+            $status = self::secondConnection($this->db)->query("SELECT txid_status($this->number)")->fetchColumn();
+            return in_array($status, ['committed', 'aborted'], true) ? $status : null;
+        } catch (PDOException $error) {
+            // The server has not reached this number, so a failover has lost the part.
+            return $error->getCode() === '22023' ? 'aborted' : throw $error;
+        }
     }
 
     /** PDO can't close a persistent connection, so the server has to end one that stays in its transaction. */

@@ -183,7 +183,7 @@ final class Transaction
         return json_encode($this->result, JSON_THROW_ON_ERROR | JSON_PRESERVE_ZERO_FRACTION);
     }
 
-    /** Without nemcon's answer, it says what this process can know. */
+    /** Without nemcon's answer, it says what this process and its database know. */
     private function end(Part $part, array $ending): array
     {
         $mayCommit = !$part->failure() && !isset($ending['threw']);
@@ -191,7 +191,7 @@ final class Transaction
             return $part->calls->end($part, $ending, $mayCommit ? self::OUTCOME_PATIENCE_S : 0);
         } catch (Failure $failure) {
             $cause = ['reason' => $failure->reason(), 'detail' => $failure->detail(), 'isOwn' => !$part->failure()];
-            return ['outcome' => $mayCommit ? 'unknown' : 'aborted', ...$cause];
+            return ['outcome' => $mayCommit ? $part->outcomeInDatabase() : 'aborted', ...$cause];
         }
     }
 

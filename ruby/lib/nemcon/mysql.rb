@@ -6,9 +6,9 @@ module Nemcon
   # The request runs an XA transaction by the statements in its ticket's row, and the participant ends it.
   class Mysql < Part
     ADAPTERS = %w[Mysql2].freeze
-    Ticket = Struct.new(:state, :opening, :closing, :abandoning, :unsafe_tables, :level, :modes, :autocommit)
-    TICKET_QUERY = "SELECT state, first, last, abandon, unsafe_tables, @@transaction_isolation, @@sql_mode, " \
-                   "@@autocommit FROM nemcon_tickets WHERE hash = SHA2('%s', 256)"
+    Ticket = Struct.new(:state, :opening, :closing, :abandoning, :outcome, :unsafe_tables, :level, :modes, :autocommit)
+    TICKET_QUERY = "SELECT state, first, last, abandon, outcome, unsafe_tables, @@transaction_isolation, " \
+                   "@@sql_mode, @@autocommit FROM nemcon_tickets WHERE hash = SHA2('%s', 256)"
     # The application's own options for results must not change what the gem reads.
     PLAIN_ROWS = { as: :array, cast: false, stream: false, async: false }.freeze
     DENIED_ERRORS = [1142, 1143].freeze
@@ -68,6 +68,7 @@ module Nemcon
     def abandon(_why) = nil
     def read(text) = Sql::Mysql.new(text, @modes || [])
     def query(text) = @driver.query(text, PLAIN_ROWS)&.first
+    def read_outcome = ask_database(@row.outcome)
     def outside_local_transaction? = @db.open_transactions <= 1
 
     # From 7.1 on, Rails connects at the first use, and then sends a SET that a part would refuse.

@@ -3,7 +3,7 @@
 module Nemcon
   # A request's work in the transaction, on the connection of its thread. The first failure ends all of it.
   # A subclass for each database defines `take_turn`, `join`, `execute`, `prepare`, `abandon`, `open?`,
-  # `check_isolation` and `write_again`.
+  # `check_isolation` and `write_again`, and `read_outcome` if its database can tell that.
   class Part
     # For so long after the response, the request's threads follow its decision. A thread may outlive any request.
     LATE_WORK_WINDOW_S = 60
@@ -33,6 +33,7 @@ module Nemcon
 
     def initialize(db, env, run)
       @db = db
+      @pool = db&.pool
       @env = env
       @thread = Thread.current
       @ticket = env["HTTP_NEMCON_TICKET"]
@@ -91,6 +92,14 @@ module Nemcon
     def settle(outcome)
       @earlier_records.undo if outcome == "aborted"
       @effects.run_here(outcome)
+    end
+
+    # Returns "committed", "aborted" or "unknown", as the database has it for a prepared part.
+    def outcome_in_database
+      Nemcon.outside { read_outcome }.presence_in(%w[committed aborted]) || "unknown"
+    rescue StandardError => e
+      Log.error("The database can't tell the outcome: #{e.message}")
+      "unknown"
     end
 
     # Active Record would answer from what it has read before the join.
@@ -213,6 +222,13 @@ module Nemcon
     private
 
     def read(text) = Sql.of(@db, text)
+
+    def read_outcome = nil
+
+    # The connection may have been lost while nemcon was asked.
+    def ask_database(query)
+      @pool.with_connection { |db| db.tap(&:verify!).uncached { db.select_value(query, "nemcon") } }
+    end
 
     def decision = @decision ||= @transaction ? Sidecar.await_decision(@transaction) : "aborted"
 

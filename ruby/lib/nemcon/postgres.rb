@@ -7,7 +7,7 @@ module Nemcon
   class Postgres < Part
     ADAPTERS = %w[PostgreSQL PostGIS].freeze
     LEVELS = ["read uncommitted", "read committed", "repeatable read", "serializable"].freeze
-    JOIN = "SELECT nemcon.join_checked($1), current_setting('transaction_isolation')"
+    JOIN = "SELECT nemcon.join_checked($1), current_setting('transaction_isolation'), txid_current()"
     MOST_STATEMENTS = 1000
     LONGEST_STATEMENT = 10_000
     LONGEST_KEY = 200
@@ -29,12 +29,19 @@ module Nemcon
 
     def take_turn = nil
     def abandon(_why) = nil
-    def join = (@last, @level = @driver.exec_params(JOIN, [@ticket]).values.first)
+    def join = (@last, @level, @number = @driver.exec_params(JOIN, [@ticket]).values.first)
     def query(sql) = @driver.exec(sql).values.dig(0, 0)
 
     def prepare
       @driver.exec_params("SELECT set_config('nemcon.statements', $1, true)", [JSON.generate(@found)]) if @found
       query(@last)
+    end
+
+    def read_outcome
+      ask_database("SELECT txid_status(#{Integer(@number)})")
+    rescue ActiveRecord::StatementInvalid => e
+      # The server has not reached this number, so a failover has lost the part.
+      Errors.sql_state(e) == "22023" ? "aborted" : raise
     end
 
     # By the statements that have found a row, the database can prove that a later call has used other rows than the

@@ -154,14 +154,14 @@ module Nemcon
       @part&.settle(answer["isRepeat"] ? "aborted" : answer["outcome"]) if answer
     end
 
-    # Without nemcon's answer, it says what this process can know.
+    # Without nemcon's answer, it says what this process and its database know.
     def report(run)
       failure = @failure || @part&.failure
       may_commit = !failure && !@ending[:threw]
       run.close(@part, { **@ending, failure: failure&.message&.scrub }, may_commit ? OUTCOME_PATIENCE_S : 0)
     rescue Failure => e
-      { "transaction" => run.transaction, "outcome" => may_commit ? "unknown" : "aborted", "reason" => e.reason,
-        "detail" => e.detail, "isOwn" => !failure }
+      { "transaction" => run.transaction, "outcome" => may_commit ? @part.outcome_in_database : "aborted",
+        "reason" => e.reason, "detail" => e.detail, "isOwn" => !failure }
     end
 
     def result_of(answer)
