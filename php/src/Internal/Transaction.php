@@ -23,11 +23,6 @@ final class Transaction
 {
     /** How much longer a commit is asked for. It outlasts a failover. */
     private const OUTCOME_PATIENCE_S = 30;
-    /** Bounds what a run that makes fewer calls has to give back. */
-    private const MOST_TICKETS_AHEAD = 16;
-
-    /** @var array<string, array> the calls of each work's latest run, so that its next begin brings their tickets */
-    private static array $expected = [];
 
     private ?EarlierModels $models = null;
     private mixed $result = null;
@@ -93,13 +88,15 @@ final class Transaction
 
     private function runOnce(): array
     {
-        [$run, $code, $this->thrown] = [new Run(), new ReflectionFunction($this->work), null];
-        $site = "{$code->getFileName()}:{$code->getStartLine()}";
-        // The cause of a failed begin may be a service that this work does not call.
-        [$expected, self::$expected[$site]] = [self::$expected[$site] ?? [], []];
-        $opened = $run->begin($this->fields, $expected, $this->deadline);
+        [$run, $this->thrown] = [new Run(), null];
+        $expected = new ExpectedCalls($this->work, storage_path('framework/cache'));
+        try {
+            $opened = $run->begin($this->fields, $expected->read(), $this->deadline);
+        } finally {
+            // The cause of a failed begin may be a service that this work does not call.
+            isset($opened['run']) || isset($opened['isRepeat']) || $expected->write([]);
+        }
         if (!isset($opened['run'])) {
-            self::$expected[$site] = isset($opened['isRepeat']) ? $expected : [];
             return $opened;
         }
         $part = new Part(app('db')->connection(), $opened['ticket'] ?? null, 'unproxied', [], $run);
@@ -107,12 +104,12 @@ final class Transaction
         $this->models = new EarlierModels(fn (Model $model) => $this->noteEarlierSave($part, $model));
         $dropJobs = self::noteJobsAfterResponse();
         $ending = $this->workIn($part);
-        self::$expected[$site] = array_slice($run->targets(), 0, self::MOST_TICKETS_AHEAD);
         $answer = $this->end($part, $ending) + ['transaction' => $opened['transaction']];
         $outcome = isset($answer['isRepeat']) ? 'aborted' : $answer['outcome'];
         $outcome === 'committed' || $dropJobs();
         $part->settle($outcome);
         $outcome === 'aborted' && $this->models->undo();
+        $expected->write($run->targets());
         return $answer;
     }
 

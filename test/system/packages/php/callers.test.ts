@@ -13,7 +13,8 @@ const STACKS = [
   ["postgres", {}],
 ] as const;
 const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
-const IN_OWN_FOLDER = 'cd "$(mktemp -d -p .)" && mkdir routes && cp "$0" routes && exec env "$@"';
+const IN_OWN_FOLDER =
+  'cd "$(mktemp -d -p .)" && mkdir -p routes storage/framework/cache && cp "$0" routes && exec env "$@"';
 const saying = (words: string) => expect.stringContaining(words);
 
 for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })))
@@ -21,7 +22,7 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
     const variables = Object.entries(versions).map((pair) => pair.join("="));
     const front = [process.execPath, pathOf("../../../orm/frameworks/php-fpm.ts")];
     const build = async () => ["sh", "-c", IN_OWN_FOLDER, pathOf("callers.php"), ...variables, ...front] as const;
-    const shop = testCallers(build, kind, { isForgetful: true });
+    const shop = testCallers(build, kind);
     const outcomeOf = async (steps: string[], options?: object) => ({
       ...(await shop().transact(steps, options)),
       items: await shop().takeItems(),
