@@ -53,6 +53,15 @@ class SqlTest < Minitest::Test
     ["(SELECT t.update, 'delete' FROM t)", "SHOW a", "BEGIN"].each { refute postgres(_1).may_write?, _1 }
   end
 
+  def test_what_can_not_run_on_mysql
+    {
+      "SELECT 1; SELECT 2" => "Several statements in one text", "USE other" => "USE",
+      "SELECT /*! get_lock('a', 1) */" => "GET_LOCK"
+    }.each { |text, name| assert_equal name, Sql::Mysql.new(text).unsupported, text }
+    ["SELECT 'get_lock(1)' /* ; USE other */", "SET TRANSACTION READ ONLY"]
+      .each { assert_nil Sql::Mysql.new(_1).unsupported, _1 }
+  end
+
   private
 
   def postgres(text) = Sql.new(text, :postgres)

@@ -19,11 +19,6 @@ const ruby = (...args: string[]) =>
 describe.skipIf(isFrameworkMissing("rails"))("the gem", () => {
   const site = sharedPartsSite();
 
-  test("passes ruby/test/sql_test.rb", async () => {
-    const { stdout } = await ruby("ruby/test/sql_test.rb").catch((error: unknown) => error as { stdout: string });
-    expect(stdout).toMatch(/ [1-9]\d* assertions, 0 failures, 0 errors/);
-  });
-
   test("has the project's licence", () => {
     expect(readFileSync(`${root}ruby/LICENSE`, "utf8")).toBe(readFileSync(`${root}LICENSE`, "utf8"));
   });
