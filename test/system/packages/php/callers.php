@@ -28,6 +28,12 @@ final class Item extends Model
     }
 }
 
+final class Order extends Model
+{
+    public $timestamps = false;
+    protected $guarded = [];
+}
+
 final class Note
 {
     public function __construct(private int $run)
@@ -99,6 +105,7 @@ final class Steps
 }
 
 Route::post('/transact', fn (Request $request) => (new Steps())->transact($request->json()->all()));
+Route::post('/reserve', fn (Request $request) => Item::create(['name' => "for order {$request->input('order')}"]));
 Route::any('/', function (Request $request) {
     array_map(($steps = new Steps())->run(...), $request->json('steps'));
     return response('', $steps->status);

@@ -1,12 +1,14 @@
 /** The package as the caller who begins transactions, under php-fpm. The start page has SQLite. */
 
 import { fileURLToPath } from "node:url";
-import { describe, expect, test } from "vitest";
+import { parseEnv } from "node:util";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { testCallers } from "../../../contract/callers.ts";
 import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { isNewestMissing, NEWEST } from "../../../support/newest.ts";
+import { pageOf } from "../../manual/page.ts";
 
 const STACKS = [
   ["mysql", NEWEST],
@@ -34,6 +36,21 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       ];
       return `FIRST CALL ${shop().origins.plain}/`;
     };
+
+    test("the README's order takes effect once under its key", async () => {
+      const page = pageOf("php/README.md#beginning-a-transaction");
+      const take = (words: string) => page(words).replaceAll("stock:8001", new URL(shop().originOf("stock")).host);
+      const caller = await shop().startCaller(parseEnv(take("NEMCON_SERVICES")));
+      onTestFinished(async () => void (await caller.close()));
+      const uses = String.raw`use Illuminate\Support\Facades\Http; use Nemcon\Laravel\Nemcon;`;
+      const after = `EVAL ${uses} $cart = (object) ['id' => 7]; ${take("Nemcon::transact")} return $id`;
+      await shop().server.sql("orders", "CREATE TABLE orders (id serial PRIMARY KEY, cart_id int)");
+      for (const items of ["stock.for order 1", ""]) {
+        expect(await shop().transact([], { after }, caller.origin)).toMatchObject({ after: 1 });
+        expect(await shop().takeItems()).toBe(items);
+      }
+      expect(await shop().server.sql("orders", "SELECT id, cart_id FROM orders")).toEqual([["1", "7"]]);
+    });
 
     const EARLIER = `EVAL Item::saving(fn () => true); $this->item = Item::create(['name' => 'a']);
       $this->other = new Item(['name' => 'c'])`;

@@ -31,12 +31,19 @@ class Item < ActiveRecord::Base
   self.table_name = "item"
 end
 
+class Order < ActiveRecord::Base; end
+
 # Runs the steps of a request.
 class StepsController < ActionController::API
   def serve
     @own = {}
     steps.each { step(_1) }
     head @status || 200
+  end
+
+  def reserve
+    Item.create!(name: "for order #{params[:order]}")
+    head 200
   end
 
   def transact
@@ -95,6 +102,16 @@ class StepsController < ActionController::API
     Nemcon.on_abort { @own[:hooks] += "aborted;" }
   end
 
+  # Runs code that has its own settings in place of the variables.
+  def configured(code)
+    config = Rails.configuration
+    usual = %w[NEMCON_PARTICIPANT NEMCON_SERVICES].index_with { ENV.delete(_1) }
+    instance_eval(code)
+  ensure
+    ENV.update(usual)
+    config.nemcon.participant = config.nemcon.services = nil
+  end
+
   # The newest Ruby takes them from the installed one, since they have no compiled code.
   def load_faraday
     $LOAD_PATH.concat(Dir["/usr/share/rubygems-integration/all/gems/{faraday,excon,multipart-post}-*/lib"])
@@ -112,6 +129,7 @@ end
 
 Callers.routes.draw do
   post "/transact" => "steps#transact"
+  post "/reserve" => "steps#reserve"
   match "/" => "steps#serve", via: :all
 end
 

@@ -7,6 +7,7 @@ import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { isNewestMissing, NEWEST } from "../../../support/newest.ts";
+import { pageOf } from "../../manual/page.ts";
 
 const STACKS = [
   ["postgres", NEWEST.RUBY],
@@ -30,6 +31,17 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
       ];
       return `FIRST CALL ${shop().origins.plain}/`;
     };
+
+    test("the README's order takes effect once under its key", async () => {
+      const take = pageOf("ruby/README.md#beginning-a-transaction");
+      const examples = take("config.nemcon") + take("Nemcon.transact");
+      const code = examples.replaceAll("stock:8001", new URL(shop().originOf("stock")).host);
+      const after = `EVAL configured(<<~'RUBY')\ncart = Struct.new(:id).new(7)\n${code}RUBY`;
+      await shop().server.sql("orders", "CREATE TABLE orders (id serial PRIMARY KEY, cart_id int)");
+      expect(await outcomeOf([], { after })).toMatchObject({ after: 1, items: "stock.for order 1" });
+      expect(await outcomeOf([], { after })).toMatchObject({ after: 1, items: "" });
+      expect(await shop().server.sql("orders", "SELECT id, cart_id FROM orders")).toEqual([["1", "7"]]);
+    });
 
     test("work that makes its own record runs again", async () => {
       expect(await outcomeOf([CREATE, conflicting()])).toMatchObject({ runs: 2, items: "orders.a" });
