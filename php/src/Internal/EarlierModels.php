@@ -67,7 +67,10 @@ final class EarlierModels
     {
         foreach ($frames as $frame) {
             $object = $frame['object'] ?? null;
-            if ($object instanceof Model) {
+            // A model's listener may have begun the transaction, and that model's save is no part of the work.
+            if ($object instanceof self && $frame['function'] === 'watch') {
+                return;
+            } elseif ($object instanceof Model) {
                 $this->noteRelations($object);
                 in_array($frame['function'], self::SAVES, true) && $this->noteSave($object);
             } elseif ($object instanceof Collection && $frame['function'] === 'load') {

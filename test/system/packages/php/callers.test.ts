@@ -152,6 +152,19 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       });
     });
 
+    test("work that a model's listener begins runs again, although that model is being saved", async () => {
+      const steps = ["EVAL Item::create(['name' => 'b'])", conflicting()];
+      const asked = JSON.stringify({ steps, hasDatabase: true, timeoutMs: 200_000 });
+      const after = `EVAL $asked = json_decode(base64_decode('${btoa(asked)}'), true);
+        Item::saved(function ($it) use ($asked) { $it->name === 'a' && $this->other = (new Steps())->transact($asked); });
+        Item::create(['name' => 'a']);
+        return $this->other`;
+      expect(await outcomeOf([], { after })).toMatchObject({
+        after: { ended: "committed", runs: 2 },
+        items: "orders.a orders.b",
+      });
+    });
+
     test("a job runs only after a commit, and the queue is the real one afterwards", async () => {
       const job = String.raw`EVAL dispatch(new \Shop\StepJob("INSERT INTO item VALUES ('job')"))`;
       expect(await outcomeOf([job, "RAISE"])).toMatchObject({ ended: "own error", items: "" });
