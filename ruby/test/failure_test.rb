@@ -1,9 +1,12 @@
 # frozen_string_literal: true
 
-require "mysql2"
-require "pg"
-require "sqlite3"
 require_relative "test_helper"
+
+# Active Record loads its drivers so too.
+%w[mysql2 pg sqlite3].each do |driver|
+  gem driver
+  require driver
+end
 
 # Failures, and the reasons that other errors get.
 class FailureTest < NemconTest
