@@ -1,7 +1,7 @@
 /** `nemcon serve`: runs all nodes of one machine in this process, on one port. */
 
 import { Option, type Command } from "commander";
-import { commonKeys, loadDatabases } from "../../runtime/config/index.ts";
+import { commonKeys, loadDatabases, readDatabases } from "../../runtime/config/index.ts";
 import { usage } from "../../runtime/errors/index.ts";
 import { freePorts } from "../../runtime/process/index.ts";
 import type { RestoreOptions } from "../machine/restore.ts";
@@ -16,9 +16,14 @@ interface ServeCommandOptions extends RestoreOptions {
   readonly restore?: boolean;
   readonly coordinator?: string;
   readonly stopWithStdin?: boolean;
+  readonly test?: boolean;
+  readonly stubs?: string;
+  readonly listen?: string;
+  readonly parts?: string;
 }
 
 const WITH_FILE = ["--config", "--machine", "--json", "--stop-with-stdin"];
+const WITH_TEST = ["--test", "--stubs", "--listen", "--parts", "--json"];
 const WITH_RESTORE = ["--dry-run", "--reason", "--yes", "--decision", "--waiting-messages", "--coordinator"];
 
 export function define(command: Command, shell: Shell): void {
@@ -33,6 +38,8 @@ export function define(command: Command, shell: Shell): void {
     .option("--tls <folder>", "the folder that `nemcon certificates --serve` has written")
     .option("--config <file>", "the file that describes the cluster (docs/reference/configuration.md#cluster)")
     .option("--machine <name>", "with --config: this machine's name in the cluster file")
+    .option("--test", "for an application's tests: keep nothing, and end with the standard input (docs/use/testing.md)")
+    .option("--stubs <a,b>", "with --test: the participants of stubbed callees, which need not join")
     .option("--restore", "restore the journals after files were lost or a backup was put in their place, and exit")
     .option("--dry-run", "with --restore: show which journals would be restored and what they lack, and change nothing")
     .option("--coordinator <name>", "with --restore: the coordinator's name, for the directory of embed")
@@ -62,6 +69,8 @@ async function run(command: Command, shell: Shell, databases: readonly string[])
   const given = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === "cli")
     .map(({ long = "" }) => long);
+  if (options.test === true) return runForTests(shell, databases, options, given);
+  if (options.stubs !== undefined) throw usage("--stubs needs --test, since a stub's work is not atomic.");
   if (config !== undefined || machine !== undefined) {
     const extra = databases.length > 0 ? "NAME=DATABASE" : given.find((flag) => !WITH_FILE.includes(flag));
     if (config === undefined || machine === undefined) throw usage("--config and --machine need each other.");
@@ -76,6 +85,22 @@ async function run(command: Command, shell: Shell, databases: readonly string[])
   const served = await loadDatabases({ ...sourcesOf(command, commonKeys()), ...named, freePort });
   if (restore) return (await import("../machine/restore.ts")).restoreJournals(shell, served, options);
   return (await import("../machine/databases.ts")).serveDatabases(shell, served, stopWithStdin);
+}
+
+async function runForTests(
+  shell: Shell,
+  databases: readonly string[],
+  options: ServeCommandOptions,
+  given: readonly string[],
+): Promise<void> {
+  const extra = given.find((flag) => !WITH_TEST.includes(flag));
+  if (extra !== undefined) throw usage(`${extra} can't be used with --test.`);
+  const participants = Object.fromEntries(readDatabases(databases, process.env));
+  const stubs = options.stubs?.split(",").filter((name) => name !== "") ?? [];
+  if (databases.length + stubs.length === 0)
+    throw usage("Name the test databases, such as orders=postgres://app@127.0.0.1/orders_test, or give --stubs.");
+  const { listen, parts } = options;
+  return (await import("../machine/test-cluster.ts")).serveTests(shell, { participants, stubs }, { listen, parts });
 }
 
 async function freePort(host: string): Promise<number> {

@@ -93,7 +93,7 @@ export function checkServedName(name: string): void {
 }
 
 /** No message repeats an argument, since it may contain a password. @returns the databases by name */
-function readDatabases(written: readonly string[], environment: Environment): Map<string, string> {
+export function readDatabases(written: readonly string[], environment: Environment): Map<string, string> {
   const databases = new Map<string, string>();
   for (const [index, text] of written.entries()) {
     const [, name = "", value = ""] = /^([^=]*)=(.*)$/s.exec(text) ?? [];

@@ -9,7 +9,14 @@ export {
   type ClusterMachine,
   type MachineNode,
 } from "./cluster.ts";
-export { checkServedName, commonKeys, loadDatabases, SERVE_CERTIFICATE, type ServedDatabases } from "./databases.ts";
+export {
+  checkServedName,
+  commonKeys,
+  loadDatabases,
+  readDatabases,
+  SERVE_CERTIFICATE,
+  type ServedDatabases,
+} from "./databases.ts";
 export { noFaults, type Faults } from "./faults.ts";
 export { isUnset, jsonSchemaOf, keysOf, type Key } from "./keys.ts";
 export { completeConfig, loadConfig, type Sources } from "./load.ts";

@@ -118,7 +118,7 @@ const allowed: Readonly<Record<string, Row>> = {
   "lab/testing": {
     folders: [...processes, ...roles, "embedded"],
     packages: /^(node:|better-sqlite3$|@grpc\/grpc-js$)/,
-    entries: ["cluster.ts"],
+    entries: ["cluster.ts", "fixture/cluster.ts"],
   },
   "lab/bench": {
     folders: [...processes, "lab/cluster", "embedded", "orm", "participant"],
