@@ -1,9 +1,10 @@
-import { onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
+import { pageOf } from "../page.ts";
 import { StartPage } from "./start-page.ts";
 
 test.skipIf(isMissing("postgres"))(
-  "the start page for Go commits an order, and aborts another",
+  "the start page for Go commits an order, and aborts another, as its test in the README does",
   { timeout: 600_000 },
   async () => {
     const postgres = await startServer("postgres");
@@ -17,5 +18,10 @@ test.skipIf(isMissing("postgres"))(
     await page.start("nemcon serve", [8000, 8001]);
     await page.expectOutput("curl");
     await page.expectRows("SELECT * FROM");
+
+    await postgres.create("orders_test", "CREATE TABLE orders (count int)");
+    await page.terminal.save(pageOf("go/README.md#testing")("main_test.go"), "orders/main_test.go");
+    const testing = `TEST_DATABASE_URL=${postgres.urlOf("orders_test")} go test -vet=off ./orders`;
+    expect(await page.terminal.run(testing)).toMatch(/^ok/);
   },
 );
