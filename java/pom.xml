@@ -6,10 +6,12 @@
   <artifactId>nemcon-spring-boot-starter</artifactId>
   <version>0.25.0</version>
   <name>nemcon for Spring Boot</name>
-  <description>Lets the requests of a Spring Boot application join nemcon's transactions.</description>
+  <description>Lets a Spring Boot application begin and join nemcon's transactions.</description>
 
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
+    <!-- The tests read files of the repository, so only the script check runs them. -->
+    <maven.test.skip>true</maven.test.skip>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
   </properties>
 
@@ -63,6 +65,16 @@
       <groupId>io.github.openfeign</groupId>
       <artifactId>feign-core</artifactId>
       <version>13.20</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.grpc</groupId>
+      <artifactId>spring-grpc-core</artifactId>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter</artifactId>
       <scope>provided</scope>
     </dependency>
     <dependency>
@@ -148,6 +160,16 @@
     <!-- The script check runs this profile. A user's build does not fail for a newer compiler's warning. -->
     <profile>
       <id>check</id>
+      <properties>
+        <maven.test.skip>false</maven.test.skip>
+      </properties>
+      <dependencies>
+        <dependency>
+          <groupId>org.yaml</groupId>
+          <artifactId>snakeyaml</artifactId>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
       <build>
         <plugins>
           <plugin>
@@ -167,7 +189,7 @@
               <configLocation>checkstyle.xml</configLocation>
               <consoleOutput>true</consoleOutput>
               <sourceDirectories>
-                <directory>src/main/java</directory>
+                <directory>src</directory>
                 <directory>../test/system/packages/java</directory>
               </sourceDirectories>
             </configuration>

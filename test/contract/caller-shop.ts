@@ -78,13 +78,16 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
   ]);
   if (!(await nemcon.start())) throw new Error(nemcon.stderr);
 
-  /** What the services have asked nemcon, and the paths whose next answers are lost. */
-  const gateway = { paths: [] as string[], lost: [] as string[] };
+  /** What the services have asked nemcon, and the paths whose next answers are lost, or become a page of another program. */
+  const gateway = { paths: [] as string[], lost: [] as string[], replaced: [] as string[] };
+  const settled = () => eventually("nothing is prepared", async () => (await server.prepared()).length === 0);
   const passOn: RequestListener = (asked, response) => {
     const { url = "", method, headers } = asked;
     const sent = request(`http://${nemconAt}${url}`, { method, headers }, (answer) => {
       gateway.paths.push(url);
       if (gateway.lost[0] === url) return void (gateway.lost.shift(), response.destroy());
+      if (gateway.replaced[0] === url)
+        return void (gateway.replaced.shift(), settled().then(() => response.writeHead(404).end("<html>")));
       answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
     });
     asked.pipe(sent.on("error", () => response.destroy()));
@@ -138,7 +141,7 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
     startCaller: async (variables: object) => start("orders", String((await freePorts(1))[0]), variables),
     /** Removes all items. @returns them as `DATABASE.NAME` */
     async takeItems(): Promise<string> {
-      await eventually("nothing is prepared", async () => (await server.prepared()).length === 0);
+      await settled();
       const items = [];
       for (const name of NAMES) {
         items.push(

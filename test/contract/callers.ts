@@ -19,8 +19,6 @@ const saying = (words: string) => expect.stringContaining(words);
 interface CallerOptions {
   /** How many of the wrong settings it tries, each with a process of its own. */
   readonly misconfigured?: number;
-  /** Whether the package keeps nothing between requests, and so asks for each ticket. */
-  readonly isForgetful?: boolean;
 }
 
 /** @returns the services */
@@ -68,8 +66,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
       runs: 1,
       items: "orders.a stock.b",
     });
-    const between = traits.isForgetful ? ["/v1/runs/ticket"] : [];
-    expect(shop().gateway.paths).toEqual(["/v1/runs", ...between, "/v1/runs/end"]);
+    expect(shop().gateway.paths).toEqual(["/v1/runs", "/v1/runs/end"]);
   });
 
   test("work commits whichever calls its previous run has made", async () => {
@@ -212,6 +209,24 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
       items: "orders.a stock.b",
     });
     expect(shop().gateway.lost).toEqual([]);
+  });
+
+  test("if nemcon can't tell the outcome, the work's own database does, and without one it is unknown", async () => {
+    const ends = [];
+    for (const [steps, hasDatabase] of [
+      [[add("a"), call("stock", add("b"))], true],
+      [[add("a"), call("stock", "STATUS 409")], true],
+      [[call("stock", add("b"))], false],
+    ] as const) {
+      shop().gateway.replaced.push("/v1/runs/end");
+      const { ended, hooks, items } = await outcomeOf([...steps, ...(hasDatabase ? ["HOOKS"] : [])], { hasDatabase });
+      ends.push([ended, hooks, items]);
+    }
+    expect(ends).toEqual([
+      ["committed", "committed;", "orders.a stock.b"],
+      ["COORDINATOR_UNREACHABLE", "aborted;", ""],
+      ["OUTCOME_UNKNOWN", "", "stock.b"],
+    ]);
   });
 
   test("work runs again if nemcon is killed under it", async () => {

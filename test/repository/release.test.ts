@@ -12,7 +12,7 @@ test.for([
   ["php/composer.json", /"version": "(.*)"/],
   ["php/src/Nemcon.php", /VERSION = '(.*)'/],
   ["java/pom.xml", /<version>(.*)<\/version>/],
-  ["java/src/main/java/invalid/nemcon/Middleware.java", /nemcon-spring-boot-starter\/(.*)"/],
+  ["java/src/main/java/invalid/nemcon/IncomingCall.java", /nemcon-spring-boot-starter\/(.*)"/],
   ["java/README.md", /<version>(.*)<\/version>/],
   ["deploy/chart/Chart.yaml", /^version: (.*)/m],
   ["deploy/chart/Chart.yaml", /^appVersion: (.*)/m],

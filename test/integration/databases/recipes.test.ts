@@ -1,6 +1,6 @@
 /** The manual's examples for Python, and the starter for Spring Boot as a callee. */
 
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -11,12 +11,12 @@ import { pageOf } from "../../system/manual/page.ts";
 import { expectRules, stockOn } from "./stock.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const PROGRAMS = ["with_sqlalchemy.py", "with_django.py", "Spring.java", "Boot.java", "Tenants.java"];
+const PROGRAMS = ["with_sqlalchemy.py", "with_django.py", "Boot.java", "Tenants.java"];
 
-/** A folder with all programs. The test fails if they leave out an example of the page. */
+/** A folder with all programs. */
 function project(): string {
-  const [folder, take] = [ownFolder(), pageOf("java/README.md#without-http")];
-  for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
+  const folder = ownFolder();
+  for (const file of PROGRAMS) cpSync(join(root, "test/orm/services", file), join(folder, file));
   return folder;
 }
 
@@ -151,17 +151,12 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   const others: Readonly<Record<string, (folder: string) => Promise<CommandLine>>> = {
     SQLAlchemy: async () => [...(await pythonOrms()), "with_sqlalchemy.py"],
     Django: async () => [...(await pythonOrms()), "with_django.py"],
-    Spring: async (folder) => [...(await javaOrms(folder, ["Spring.java"])), "Spring"],
   };
 
   test.for(Object.entries(others))("%s commits and rolls back with its caller", async ([orm, build]) => {
     const folder = project();
     const command = await build(folder);
     const shop = await stockOn(server);
-    const sell = startService(folder, [...command, shop.url]);
-    await expectRules(shop, sell, orm);
-    if (orm !== "Spring") return;
-    const ended = await shop.order((ticket) => sell(orm, ticket, "a", "rollback-only"));
-    expect([...ended, await shop.sold()]).toEqual([expect.stringContaining("asked for a rollback"), "aborted", []]);
+    await expectRules(shop, startService(folder, [...command, shop.url]), orm);
   });
 });

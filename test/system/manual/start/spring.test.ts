@@ -1,9 +1,13 @@
-import { onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
+import { pageOf } from "../page.ts";
 import { StartPage } from "./start-page.ts";
 
+const FOR_TESTS =
+  "<dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-restclient-test</artifactId></dependency>";
+
 test.skipIf(isMissing("postgres"))(
-  "the start page for Spring commits an order, and aborts another",
+  "the start page for Spring commits an order, and aborts another, as its test in the README does",
   { timeout: 900_000 },
   async () => {
     const postgres = await startServer("postgres");
@@ -14,12 +18,21 @@ test.skipIf(isMissing("postgres"))(
     await page.terminal.run(`export PGHOST=${hostname} PGPORT=${port} PGUSER=${username} SERVER_ADDRESS=127.0.0.1
       export JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"`);
     await page.run("mvn --quiet -f");
-    await page.terminal.save(page.block("<project>"), "pom.xml");
+    const pom = page.block("<project>");
+    await page.terminal.save(pom, "pom.xml");
     await page.run("CREATE DATABASE");
     await page.save("src/main/java/stock/Stock.java");
     await page.save("src/main/java/orders/Orders.java");
     await page.start("nemcon serve", [8000, 8001]);
     await page.expectOutput("curl");
     await page.expectRows("SELECT * FROM");
+
+    await postgres.create("orders_test", "CREATE TABLE orders (count int)");
+    await page.terminal.save(pageOf("java/README.md#testing")("OrdersTest"), "src/test/java/orders/OrdersTest.java");
+    await page.terminal.save(pom.replace("<dependencies>", `$&${FOR_TESTS}`), "pom.xml");
+    const testing = `TEST_DATABASE_URL=${postgres.urlOf("orders_test")} SPRING_DATASOURCE_URL=jdbc:postgresql://$server/orders_test`;
+    expect(await page.terminal.run(`unset CLASSPATH; ${testing} mvn --batch-mode test`)).toContain(
+      "Tests run: 2, Failures: 0, Errors: 0",
+    );
   },
 );

@@ -14,7 +14,7 @@ import org.springframework.cloud.client.loadbalancer.LoadBalanced;
 import org.springframework.cloud.openfeign.*;
 import org.springframework.context.annotation.Bean;
 import org.springframework.http.*;
-import org.springframework.http.client.JdkClientHttpRequestFactory;
+import org.springframework.http.client.*;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.stereotype.Service;
 import org.springframework.transaction.annotation.Transactional;
@@ -101,6 +101,9 @@ public class Callers {
         @RequestParam(name = "id", required = false) String id,
         @RequestBody String steps) {
       var early = entities.find(Note.class, "first");
+      if (how.startsWith("detached")) {
+        entities.detach(early);
+      }
       var own = new Account();
       var runs = new AtomicInteger();
       Runnable order = () -> own.value = shop.place(id, how, steps, early, runs).getFirst().id();
@@ -131,6 +134,7 @@ public class Callers {
       switch (words[0]) {
         case "CALL" -> call(HttpMethod.POST, rest);
         case "GET" -> call(HttpMethod.GET, rest);
+        case "UNSEEN" -> callUnseen(rest.split(" ")[0], URI.create(rest.split(" ")[1]));
         case "OUTSIDE" -> Nemcon.outside(() -> run(rest, own, response));
         case "THREAD" ->
             java.util.concurrent.CompletableFuture.runAsync(() -> run(rest, own, response)).join();
@@ -155,6 +159,29 @@ public class Callers {
                     }));
         default -> jdbc.execute(step);
       }
+    }
+
+    /** Each of these clients is built by hand, and lacks the interceptor. */
+    static void callUnseen(String kind, URI address) {
+      if (kind.equals("socket")) {
+        try (var socket = new java.net.Socket(address.getHost(), address.getPort())) {
+          socket.getOutputStream().write("POST / HTTP/1.0\r\n\r\n".getBytes());
+          socket.getInputStream().read();
+        } catch (java.io.IOException error) {
+          throw new java.io.UncheckedIOException(error);
+        }
+        return;
+      }
+      var factory =
+          kind.equals("jdk")
+              ? new JdkClientHttpRequestFactory()
+              : new SimpleClientHttpRequestFactory();
+      RestClient.builder()
+          .requestFactory(factory)
+          .build()
+          .post()
+          .uri(address)
+          .exchange((_, _) -> true);
     }
 
     void call(HttpMethod method, String target) {
@@ -202,6 +229,10 @@ public class Callers {
       entities.persist(note);
       if (how.equals("early")) {
         early.text = "changed";
+      }
+      if (how.startsWith("detached")) {
+        early.text = how.endsWith("raise") ? early.text + "+" : "set";
+        entities.merge(early);
       }
       var sent = runs.incrementAndGet() == 1 ? steps : steps.replace("CALL", "OUTSIDE CALL");
       if (how.equals("rest")) {

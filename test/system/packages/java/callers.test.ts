@@ -39,9 +39,12 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
       const ended = (await (await fetch(`${shop().originOf("orders")}/shop?${query}`, init)).json()) as Transacted;
       const items = await shop().takeItems();
       const notes = (
-        await shop().server.sql("orders", "SELECT concat(id, text) FROM note WHERE concat(id, text) <> 'first'")
+        await shop().server.sql(
+          "orders",
+          "SELECT concat(id, text) FROM note WHERE concat(id, text) <> 'first' ORDER BY id",
+        )
       ).join();
-      await shop().server.sql("orders", "DELETE FROM note WHERE id <> 'first'");
+      await shop().server.sql("orders", "DELETE FROM note WHERE id <> 'first'", "UPDATE note SET text = ''");
       return { ...ended, items, notes };
     }
 
@@ -79,12 +82,40 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
       expect(shop().plain.requests).toEqual([]);
     });
 
-    test("its rerun has a new entity manager, and passes through @Transactional again", async () => {
+    test.for(["jdk", "url-connection", "socket"])(
+      "a call by a %s client without the interceptor is not sent",
+      async (kind) => {
+        const call = `UNSEEN ${kind} ${shop().origins.plain}/`;
+        expect(await shop().transact([`TRY ${call}`])).toMatchObject({
+          detail: expect.stringContaining("adds no ticket"),
+        });
+        expect(shop().plain.requests).toEqual([]);
+        expect(await shop().transact([`OUTSIDE ${call}`, `UNSEEN ${kind} ${shop().origins.outside}/`])).toMatchObject({
+          ended: "committed",
+        });
+        expect(shop().plain.requests).toEqual(["POST /", "POST /"]);
+      },
+    );
+
+    /** @returns a step that loses a conflict in the shop's first run */
+    function conflicting(): string {
       shop().plain.handle = async () => [
         400,
         { "Nemcon-Failure": shop().plain.requests.at(-1)?.startsWith("HEAD") ? "TICKET_REFUSED" : "CONFLICT" },
       ];
-      expect(await order("how=feign&id=3", add("b"), `CALL ${shop().origins.plain}/`)).toMatchObject({
+      return `CALL ${shop().origins.plain}/`;
+    }
+
+    test("a rerun saves a detached entity again only if that has the same values", async () => {
+      expect(await order("how=detached-set&id=6", conflicting())).toMatchObject({ runs: 2, notes: "6,firstset" });
+      expect(await order("how=detached-raise&id=7", conflicting())).toMatchObject({
+        detail: expect.stringContaining("Note that its aborted run has changed"),
+        notes: "",
+      });
+    });
+
+    test("its rerun has a new entity manager, and passes through @Transactional again", async () => {
+      expect(await order("how=feign&id=3", add("b"), conflicting())).toMatchObject({
         value: "3 in run 2",
         items: "stock.b",
         notes: "3",

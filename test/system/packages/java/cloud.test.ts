@@ -174,4 +174,7 @@ test("an old Spring Boot, and a library without one of the starter's hooks, are 
     readdirSync(dirname(old)).find((file) => file.startsWith("hibernate"))!,
   );
   await expect(start(hibernate, await javaLibraries("boot-3"))).rejects.toThrow(/nemcon relies on org.hibernate.\S+#/);
+  const current = dirname(await javaLibraries("boot-3"));
+  const withoutJdbc = readdirSync(current).filter((file) => !file.startsWith("spring-jdbc"));
+  await expect(start(...withoutJdbc.map((file) => join(current, file)))).rejects.toThrow("spring-jdbc, also in an");
 }, 900_000);

@@ -11,9 +11,10 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.function.UnaryOperator;
 
-/** The rules for one call of a request, which are the same for all HTTP clients. */
+/** The rules for one call of a request, which are the same for all clients. */
 final class Call {
   static final String TICKET_HEADER = "Nemcon-Ticket";
+  static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
 
   private static final Set<String> LOOPBACK = Set.of("127.0.0.1", "localhost", "[::1]");
 
@@ -59,7 +60,7 @@ final class Call {
     var isOutside = Scope.OUTSIDE.context().equals(header.apply(Scope.CONTEXT_HEADER));
     var scope = isOutside ? Scope.OUTSIDE : current;
     if (scope == null) {
-      if (!Middleware.SAFE_METHODS.contains(method) && Transactions.isNamed(addresses)) {
+      if (!SAFE_METHODS.contains(method) && Transactions.isNamed(addresses)) {
         throw new NemconException(
             "INVALID_REQUEST",
             "This thread belongs to no request or transaction, so its call to a named service would"
@@ -72,7 +73,7 @@ final class Call {
       return call;
     }
     call.findService(addresses, method, header.apply("Nemcon-Accept"));
-    if (!Middleware.SAFE_METHODS.contains(method)) {
+    if (!SAFE_METHODS.contains(method)) {
       call.noteWrite(method, addresses.getLast());
     }
     return call;
@@ -93,7 +94,9 @@ final class Call {
       if (needsProbe()) {
         noteProbe(client.probe(probeHeaders()));
       }
-      var response = client.send(headers());
+      // A call that is meant to commit alone has to pass UnseenCalls.
+      var response =
+          scope.part() == null ? scope.call(() -> client.send(headers())) : client.send(headers());
       noteResponse(client.headOf(response));
       return response;
     } catch (IOException error) {

@@ -3,12 +3,23 @@ package invalid.nemcon;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.sql.Savepoint;
+import java.util.Locale;
 
 /**
  * The part's transaction on one kind of server: all SQL that the library sends there, and the
  * meaning of the server's errors.
  */
 interface Database {
+  /** Takes a level as either server spells it. */
+  static int isolationOf(String name) {
+    return switch (name.toLowerCase(Locale.ROOT).replace('-', ' ')) {
+      case "read uncommitted" -> Connection.TRANSACTION_READ_UNCOMMITTED;
+      case "read committed" -> Connection.TRANSACTION_READ_COMMITTED;
+      case "repeatable read" -> Connection.TRANSACTION_REPEATABLE_READ;
+      default -> Connection.TRANSACTION_SERIALIZABLE;
+    };
+  }
+
   Connection connection();
 
   boolean poolAutoCommits();
@@ -21,6 +32,11 @@ interface Database {
   void join(String ticket) throws SQLException;
 
   void prepare() throws SQLException;
+
+  /**
+   * Returns a query for any connection, whose result is committed or aborted after the decision.
+   */
+  String outcomeQuery();
 
   /** Rolls back whatever is not prepared, and gives the connection back. */
   void close() throws SQLException;

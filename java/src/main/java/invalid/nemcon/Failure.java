@@ -1,6 +1,5 @@
 package invalid.nemcon;
 
-import jakarta.servlet.http.HttpServletResponse;
 import java.sql.SQLException;
 import java.util.function.Function;
 import org.springframework.core.NestedExceptionUtils;
@@ -30,12 +29,6 @@ record Failure(int status, String text) {
     }
     var name = NestedExceptionUtils.getMostSpecificCause(error).getClass().getSimpleName();
     return of("OPERATION_FAILED", "The request failed with " + name + ".");
-  }
-
-  void answer(HttpServletResponse response) {
-    response.reset();
-    response.setStatus(status);
-    response.setHeader(HEADER, header());
   }
 
   String header() {

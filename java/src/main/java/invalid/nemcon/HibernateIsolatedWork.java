@@ -64,13 +64,7 @@ final class HibernateIsolatedWork
   private static IsolationDelegate outsideOfPart(IsolationDelegate delegate) {
     return Reflection.proxy(
         IsolationDelegate.class,
-        (_, method, arguments) -> {
-          var outer = Scope.OUTSIDE.enter();
-          try {
-            return Reflection.forward(delegate, method, arguments);
-          } finally {
-            Scope.restore(outer);
-          }
-        });
+        (_, method, arguments) ->
+            Scope.OUTSIDE.call(() -> Reflection.forward(delegate, method, arguments)));
   }
 }

@@ -1,9 +1,5 @@
 package invalid.nemcon;
 
-import jakarta.servlet.ServletRequestEvent;
-import jakarta.servlet.ServletRequestListener;
-import jakarta.servlet.http.HttpServletRequest;
-import jakarta.servlet.http.HttpServletResponse;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -20,9 +16,8 @@ import org.springframework.context.SmartLifecycle;
  * Runs the work that follows responses, and lets the application wait for it before its beans are
  * closed.
  */
-final class LateWork implements ServletRequestListener, SmartLifecycle {
+final class LateWork implements SmartLifecycle {
   private static final Log LOG = LogFactory.getLog(LateWork.class);
-  private static final String REQUEST_ATTRIBUTE = LateWork.class.getName();
   private static final int STOP_TIMEOUT_SECONDS = 10;
 
   /**
@@ -36,33 +31,8 @@ final class LateWork implements ServletRequestListener, SmartLifecycle {
       Executors.newCachedThreadPool(Thread.ofPlatform().name("nemcon").daemon().factory());
   private volatile boolean isRunning;
 
-  /**
-   * Prefers the request's own thread, since a synchronization may release a lock or clear a
-   * ThreadLocal of that thread.
-   */
-  void runAfterResponse(
-      HttpServletRequest request, HttpServletResponse response, int status, Runnable work) {
-    if (Tomcat.tryDetachResponse(request, response, status)) {
-      request.setAttribute(
-          REQUEST_ATTRIBUTE,
-          counted(() -> {
-            Tomcat.finish(response);
-            work.run();
-          }));
-    } else {
-      runInAnotherThread(work);
-    }
-  }
-
   void runInAnotherThread(Runnable work) {
     threads.execute(counted(work));
-  }
-
-  @Override
-  public void requestDestroyed(ServletRequestEvent event) {
-    if (event.getServletRequest().getAttribute(REQUEST_ATTRIBUTE) instanceof Runnable work) {
-      work.run();
-    }
   }
 
   @Override
@@ -96,7 +66,8 @@ final class LateWork implements ServletRequestListener, SmartLifecycle {
     return PHASE;
   }
 
-  private Runnable counted(Runnable work) {
+  /** A stop waits for the result from now on, until it has run. */
+  Runnable counted(Runnable work) {
     var end = new CompletableFuture<Void>();
     unfinished.add(end);
     return () -> {

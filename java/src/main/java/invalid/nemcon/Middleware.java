@@ -1,33 +1,22 @@
 package invalid.nemcon;
 
-import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
 import jakarta.servlet.ServletException;
 import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletRequestEvent;
+import jakarta.servlet.ServletRequestListener;
 import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.sql.SQLException;
-import java.util.List;
-import java.util.Map;
-import java.util.Objects;
-import java.util.Set;
-import java.util.regex.Pattern;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 
 /**
  * The first filter. It runs a request with a ticket as a part, and holds the response until that
  * part is prepared.
  */
-final class Middleware implements Filter {
-  static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
-
-  private static final Log LOG = LogFactory.getLog(Middleware.class);
-  private static final String LIBRARY = "nemcon-spring-boot-starter/0.25.0";
-  private static final Pattern TRANSACTION_CONTEXT =
-      Pattern.compile("[0-9a-f]{32}|unproxied|readonly");
+final class Middleware implements ServletRequestListener {
+  private static final String EFFECTS_ATTRIBUTE = Effects.class.getName();
 
   private final ApplicationBeans application;
   private final LateWork lateWork;
@@ -54,39 +43,53 @@ final class Middleware implements Filter {
     }
   }
 
-  @Override
-  public void doFilter(ServletRequest anyRequest, ServletResponse anyResponse, FilterChain chain)
+  void doFilter(ServletRequest anyRequest, ServletResponse anyResponse, FilterChain chain)
       throws IOException, ServletException {
     var request = (HttpServletRequest) anyRequest;
     var response = (HttpServletResponse) anyResponse;
-    var ticket = request.getHeader("Nemcon-Ticket");
-    var context = Objects.requireNonNullElse(request.getHeader(Scope.CONTEXT_HEADER), "");
-    var hasContext = !context.isEmpty() && !context.equals(Scope.OUTSIDE.context());
-    if ("probe".equals(ticket)) {
-      // By this ticket a caller learns that the service joins.
-      new Failure(400, "TICKET_REFUSED This is no ticket.").answer(response);
-    } else if (ticket != null) {
-      var ports = Objects.requireNonNullElse(request.getHeader("Nemcon-Call-Ports"), "");
-      var progress = Objects.requireNonNullElse(request.getHeader("Nemcon-Call"), "");
-      var run =
-          new Run(application.settings().server(), Map.of("ticket", ticket, "call", progress));
-      var part =
-          new Part(application, ticket, new Sessions(request), List.of(ports.split(", *")), run);
-      serveJoined(
-          new Scope(hasContext ? context : Scope.UNPROXIED, part), request, response, chain);
-    } else if (TRANSACTION_CONTEXT.matcher(context).matches()) {
-      serveReadOnly(request, response, chain);
-    } else {
-      serve(hasContext ? new Scope(context, null) : Scope.OUTSIDE, request, response, chain);
+    if (isGrpc(request)) {
+      chain.doFilter(request, response);
+      return;
     }
+    var call = new IncomingCall(application, request::getHeader);
+    switch (call.kind()) {
+      case PROBE -> answer(response, IncomingCall.PROOF);
+      case JOINED -> serveJoined(call, request, response, chain);
+      case UNTICKETED -> serveReadOnly(request, response, chain);
+      default -> serve(call.plainScope(), request, response, chain);
+    }
+  }
+
+  @Override
+  public void requestDestroyed(ServletRequestEvent event) {
+    if (event.getServletRequest().getAttribute(EFFECTS_ATTRIBUTE) instanceof Runnable work) {
+      work.run();
+    }
+  }
+
+  static void answer(HttpServletResponse response, Failure failure) {
+    response.reset();
+    response.setStatus(failure.status());
+    response.setHeader(Failure.HEADER, failure.header());
+  }
+
+  /** gRPC's servlet hands its calls to other threads, where {@link NemconGrpcServer} joins. */
+  private static boolean isGrpc(HttpServletRequest request) {
+    var type = request.getContentType();
+    if (type == null || !type.startsWith("application/grpc")) {
+      return false;
+    }
+    var name = request.getHttpServletMapping().getServletName();
+    var servlet = request.getServletContext().getServletRegistration(name);
+    return servlet != null && servlet.getClassName().startsWith("io.grpc.servlet.");
   }
 
   /** A call with the context of a transaction gets its ticket from the caller's proxy. */
   private static void serveReadOnly(
       HttpServletRequest request, HttpServletResponse response, FilterChain chain)
       throws IOException, ServletException {
-    if (!SAFE_METHODS.contains(request.getMethod())) {
-      ReadOnlyCall.REFUSAL.answer(response);
+    if (!Call.SAFE_METHODS.contains(request.getMethod())) {
+      answer(response, ReadOnlyCall.REFUSAL);
       return;
     }
     var call = new ReadOnlyCall(response);
@@ -110,95 +113,66 @@ final class Middleware implements Filter {
   }
 
   private void serveJoined(
-      Scope scope, HttpServletRequest request, HttpServletResponse response, FilterChain chain)
+      IncomingCall call,
+      HttpServletRequest request,
+      HttpServletResponse response,
+      FilterChain chain)
       throws IOException {
+    var scope = call.open(new Sessions(request));
     var part = scope.part();
     var held = new HeldResponse(response);
-    var sidecar = new Sidecar(application.settings().server());
-    var hasThrown = run(scope, new JoinedRequest(request, part), held, chain);
-    var ownFailure = reportCalls(part, request, held.getStatus());
-    part.sessions().settle(scope, held, sidecar, lateWork);
+    var thrown = call.run(_ -> handle(scope, new JoinedRequest(request, part), held, chain));
+    var ofCalls = call.reportCalls(held.getStatus());
+    part.sessions().settle(scope, held, new Sidecar(application.settings().server()), lateWork);
     var failure = part.failure();
     if (failure != null && !response.isCommitted()) {
-      failure.answer(response);
+      answer(response, failure);
     }
-    response.setHeader("Nemcon-Library", LIBRARY);
-    if (part.lastingCall() != null) {
-      response.setHeader("Nemcon-Once", part.lastingCall());
-    }
-    if (!part.effects().isEmpty()) {
-      var status = failure == null ? held.getStatus() : failure.status();
-      lateWork.runAfterResponse(
-          request, response, status, part.effects().announce(sidecar, scope.context()));
+    var status = failure == null ? held.getStatus() : failure.status();
+    call.headers(status, ofCalls).forEach(response::setHeader);
+    var effects = call.announceEffects();
+    if (effects != null) {
+      runAfterResponse(request, response, status, effects);
     }
     if (failure == null) {
-      var rollback = part.rollbackHeader(held.getStatus());
-      if (rollback != null) {
-        response.setHeader("Nemcon-Rollback", rollback);
-      }
-      if (ownFailure != null) {
-        response.setHeader(Failure.HEADER, ownFailure.header());
-      }
       held.release();
     } else if (response.isCommitted()) {
       // The container then breaks the connection.
       throw new IllegalStateException(failure.text());
-    } else if (hasThrown && failure.text().startsWith("OPERATION_FAILED")) {
+    } else if (thrown != null && failure.text().startsWith("OPERATION_FAILED")) {
       // The application's error page answers, as it does without a ticket.
       response.sendError(failure.status());
     }
   }
 
-  /**
-   * In the middle of a chain, nemcon judges the request's calls. Returns the abort if the handler's
-   * own response has caused it, and so stays. Any other abort fails the part.
-   */
-  private static Failure reportCalls(Part part, HttpServletRequest request, int status) {
-    var response =
-        Run.answer(status, name -> name.endsWith("rollback") ? part.rollbackHeader(status) : null);
-    response.compute("accept", (_, _) -> request.getHeader("Nemcon-Accept"));
-    try {
-      var ending = part.run().end(part, Map.of("response", response), 0);
-      if (ending != null && ending.get("once") instanceof String call) {
-        part.noteLasting(call);
-      }
-      if (ending == null || "open".equals(ending.get("outcome"))) {
-        return null;
-      }
-      var failure = Failure.of((String) ending.get("reason"), (String) ending.get("detail"));
-      if (Boolean.TRUE.equals(ending.get("isOwn"))) {
-        return failure;
-      }
-      part.fail(failure);
-    } catch (NemconException error) {
-      part.fail(Failure.of(error.reason(), error.detail()));
+  private static int handle(
+      Scope scope, JoinedRequest request, HeldResponse response, FilterChain chain)
+      throws IOException, ServletException, SQLException {
+    serve(scope, request, response, chain);
+    if (response.getResponse().isCommitted()) {
+      throw scope.part().refuse("The response was sent past the filter's wrapper.");
     }
-    return null;
+    if (Graphql.hasErrors(response.getContentAsByteArray())) {
+      scope.part().noteException();
+    }
+    return response.getStatus();
   }
 
-  /** Returns whether the request has ended with an exception. */
-  private boolean run(
-      Scope scope, JoinedRequest request, HeldResponse response, FilterChain chain) {
-    var part = scope.part();
-    try {
-      part.joinEarly();
-      serve(scope, request, response, chain);
-      if (response.getResponse().isCommitted()) {
-        throw part.refuse("The response was sent past the filter's wrapper.");
-      }
-      if (Graphql.hasErrors(response.getContentAsByteArray())) {
-        part.noteException();
-      }
-      part.finish(response.getStatus());
-      return false;
-    } catch (SQLException | IOException | ServletException | RuntimeException | Error error) {
-      part.fail(error);
-      if (part.failure().status() == 500) {
-        LOG.error("A request with a ticket is rolled back: " + part.failure().text(), error);
-      }
-      return true;
-    } finally {
-      part.close();
+  /**
+   * Prefers the request's own thread, since a synchronization may release a lock or clear a
+   * ThreadLocal of that thread.
+   */
+  private void runAfterResponse(
+      HttpServletRequest request, HttpServletResponse response, int status, Runnable work) {
+    if (Tomcat.tryDetachResponse(request, response, status)) {
+      request.setAttribute(
+          EFFECTS_ATTRIBUTE,
+          lateWork.counted(() -> {
+            Tomcat.finish(response);
+            work.run();
+          }));
+    } else {
+      lateWork.runInAnotherThread(work);
     }
   }
 }

@@ -6,7 +6,6 @@ import java.sql.SQLTransientConnectionException;
 import java.sql.Savepoint;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.regex.Pattern;
@@ -17,14 +16,8 @@ import java.util.regex.Pattern;
  */
 final class MySql implements Database {
   private static final String TICKET =
-      "SELECT state, first, last, abandon, unsafe_tables, @@transaction_isolation, @@sql_mode"
-          + " FROM nemcon_tickets WHERE hash = SHA2(?, 256)";
-  private static final Map<String, Integer> ISOLATIONS =
-      Map.of(
-          "READ-UNCOMMITTED", Connection.TRANSACTION_READ_UNCOMMITTED,
-          "READ-COMMITTED", Connection.TRANSACTION_READ_COMMITTED,
-          "REPEATABLE-READ", Connection.TRANSACTION_REPEATABLE_READ,
-          "SERIALIZABLE", Connection.TRANSACTION_SERIALIZABLE);
+      "SELECT state, first, last, abandon, outcome, unsafe_tables, @@transaction_isolation,"
+          + " @@sql_mode FROM nemcon_tickets WHERE hash = SHA2(?, 256)";
 
   /** The cause by which one of the ticket's statements fails on purpose. */
   private static final Pattern REFUSAL = Pattern.compile("nemcon: ([^']*)");
@@ -41,7 +34,8 @@ final class MySql implements Database {
       "The table %s is not InnoDB's, or leads to such a table by a trigger or a view,"
           + " so a write to it can't be rolled back.";
 
-  private record Ticket(String first, String last, String abandon, Set<String> listed) {}
+  private record Ticket(
+      String first, String last, String abandon, String outcome, Set<String> listed) {}
 
   private final Part part;
   private final Connection connection;
@@ -125,6 +119,11 @@ final class MySql implements Database {
       throw cause == null ? error : part.refuse(cause);
     }
     isOpen = false;
+  }
+
+  @Override
+  public String outcomeQuery() {
+    return ticket.outcome();
   }
 
   /**
@@ -307,12 +306,13 @@ final class MySql implements Database {
       if (!row.getString("state").equals("unused")) {
         throw part.refuse(Failure.of("TICKET_REFUSED", "The ticket has been used."));
       }
-      isolation = ISOLATIONS.get(row.getString("@@transaction_isolation"));
+      isolation = Database.isolationOf(row.getString("@@transaction_isolation"));
       mode = MySqlLexer.Mode.of(row.getString("@@sql_mode"));
       return new Ticket(
           row.getString("first"),
           row.getString("last"),
           row.getString("abandon"),
+          row.getString("outcome"),
           Set.copyOf(row.getString("unsafe_tables").lines().toList()));
     } catch (SQLException error) {
       if (part.failure() == null && !isOutage(error)) {

@@ -110,11 +110,6 @@ public final class Nemcon {
    * @param work runs at once, in this thread
    */
   public static void outside(Runnable work) {
-    var outer = Scope.OUTSIDE.enter();
-    try {
-      work.run();
-    } finally {
-      Scope.restore(outer);
-    }
+    Scope.OUTSIDE.run(work);
   }
 }

@@ -1,6 +1,7 @@
 package invalid.nemcon;
 
 import feign.Capability;
+import io.grpc.ServerInterceptor;
 import jakarta.servlet.Filter;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
@@ -12,12 +13,15 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.core.Ordered;
+import org.springframework.core.annotation.Order;
 import org.springframework.core.env.Environment;
+import org.springframework.grpc.server.GlobalServerInterceptor;
 import org.springframework.util.function.SingletonSupplier;
+import org.springframework.web.client.RestClient;
 import org.springframework.web.reactive.function.client.WebClient;
 
 /**
- * Lets an application begin nemcon's transactions, and the requests of its servlets join them.
+ * Lets an application begin nemcon's transactions, and its servlets and gRPC servers join them.
  * Spring Boot loads this class by itself.
  */
 @AutoConfiguration
@@ -31,8 +35,8 @@ public final class NemconAutoConfiguration {
   }
 
   @Bean
-  static HttpClients nemconHttpClients() {
-    return new HttpClients();
+  LateWork nemconLateWork() {
+    return new LateWork();
   }
 
   @Bean
@@ -50,19 +54,19 @@ public final class NemconAutoConfiguration {
   @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
   static class ForServlets {
     @Bean
-    LateWork nemconLateWork() {
-      return new LateWork();
-    }
-
-    @Bean
     Sessions.Listener nemconSessionListener() {
       return new Sessions.Listener();
     }
 
+    /** Spring Boot registers it as a listener. */
     @Bean
-    FilterRegistrationBean<Filter> nemconMiddleware(
-        ApplicationBeans application, LateWork lateWork) {
-      return registration(new Middleware(application, lateWork), Ordered.HIGHEST_PRECEDENCE);
+    Middleware nemconMiddleware(ApplicationBeans application, LateWork lateWork) {
+      return new Middleware(application, lateWork);
+    }
+
+    @Bean
+    FilterRegistrationBean<Filter> nemconFirstFilter(Middleware middleware) {
+      return registration(middleware::doFilter, Ordered.HIGHEST_PRECEDENCE);
     }
 
     @Bean
@@ -74,6 +78,31 @@ public final class NemconAutoConfiguration {
       var registration = new FilterRegistrationBean<>(filter);
       registration.setOrder(order);
       return registration;
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(RestClient.class)
+  static class ForHttpClients {
+    @Bean
+    static HttpClients nemconHttpClients() {
+      return new HttpClients();
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(ServerInterceptor.class)
+  static class ForGrpc {
+    @Bean
+    static GrpcChannels nemconGrpcChannels() {
+      return new GrpcChannels();
+    }
+
+    @Bean
+    @GlobalServerInterceptor
+    @Order(Ordered.HIGHEST_PRECEDENCE)
+    NemconGrpcServer nemconGrpcServer(ApplicationBeans application, LateWork lateWork) {
+      return new NemconGrpcServer(application, lateWork);
     }
   }
 

@@ -16,6 +16,8 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 
 /** A request's work in the transaction, on one connection. Its first failure ends all of it. */
 final class Part {
+  private static final int OUTCOME_TIMEOUT_SECONDS = 5;
+
   private final ApplicationBeans application;
   private final JoiningDataSource source;
   private final String ticket;
@@ -50,7 +52,7 @@ final class Part {
    * Nothing joins yet.
    *
    * @param ticket null for work without a database
-   * @param sessions null for work that has begun its own transaction
+   * @param sessions null unless the work is a servlet's request
    */
   Part(
       ApplicationBeans application,
@@ -374,6 +376,31 @@ final class Part {
   SQLException refuse(String why) {
     fail(Failure.of("INVALID_REQUEST", why));
     return new SQLException(why);
+  }
+
+  /** For a hook that can't throw an SQLException. */
+  NemconException refuseUnchecked(String why) {
+    fail(Failure.of("INVALID_REQUEST", why));
+    return new NemconException("INVALID_REQUEST", why);
+  }
+
+  /** Asks the database how the prepared part has ended, for a caller whom nemcon has not told. */
+  Sidecar.Outcome readOutcome() {
+    if (database == null) {
+      return Sidecar.Outcome.UNKNOWN;
+    }
+    try (var connection = route.getConnection();
+        var statement = Druid.unfiltered(connection).createStatement()) {
+      statement.setQueryTimeout(OUTCOME_TIMEOUT_SECONDS);
+      var row = statement.executeQuery(database.outcomeQuery());
+      return switch (row.next() ? "" + row.getString(1) : "") {
+        case "committed" -> Sidecar.Outcome.COMMITTED;
+        case "aborted" -> Sidecar.Outcome.ABORTED;
+        default -> Sidecar.Outcome.UNKNOWN;
+      };
+    } catch (SQLException error) {
+      return Sidecar.Outcome.UNKNOWN;
+    }
   }
 
   boolean isHeld() {

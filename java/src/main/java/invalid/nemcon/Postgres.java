@@ -13,8 +13,8 @@ import org.postgresql.util.PSQLException;
 
 /** The part's transaction on PostgreSQL. */
 final class Postgres implements Database {
-  static final String JOIN = "SELECT nemcon.join_checked(?)";
-
+  private static final String JOIN =
+      "SELECT nemcon.join_checked(?), txid_current(), current_setting('transaction_isolation')";
   private static final String KNOWN_TICKET =
       "SELECT id FROM nemcon.tickets WHERE starts_with(hash, encode(sha256(convert_to(?, 'UTF8')),"
           + " 'hex'))";
@@ -38,6 +38,9 @@ final class Postgres implements Database {
   private boolean poolAutoCommits;
   private int isolation;
   private String prepareSql;
+
+  /** The server's number of the transaction. */
+  private long number;
 
   /** It is null unless earlier calls of the transaction have written. */
   private FoundStatements found;
@@ -134,13 +137,17 @@ final class Postgres implements Database {
     }
     poolAutoCommits = connection.getAutoCommit();
     connection.setAutoCommit(false);
-    try {
-      prepareSql = run(JOIN, ticket);
+    try (var statement = Druid.unfiltered(connection).prepareStatement(JOIN)) {
+      statement.setString(1, ticket);
+      var row = statement.executeQuery();
+      row.next();
+      prepareSql = row.getString(1);
+      number = row.getLong(2);
+      isolation = Database.isolationOf(row.getString(3));
     } catch (SQLException error) {
       part.fail(failureOfJoin(error, ticket));
       throw error;
     }
-    isolation = connection.getTransactionIsolation();
     found = prepareSql.contains("refuse_unseen_reads") ? new FoundStatements() : null;
   }
 
@@ -164,6 +171,11 @@ final class Postgres implements Database {
       run("SELECT set_config('nemcon.statements', ?, true)", found.toJson());
     }
     run(prepareSql);
+  }
+
+  @Override
+  public String outcomeQuery() {
+    return "SELECT txid_status(" + number + ")";
   }
 
   @Override

@@ -18,7 +18,8 @@ final class ReadOnlyCall {
       Failure.of(
           "INVALID_REQUEST",
           "This call is made within a transaction, and has no ticket, so it would commit alone."
-              + " Send it to a --call port of the caller's sidecar, or give it the context none.");
+              + " Name this service in the caller's NEMCON_SERVICES, send the call to a --call port"
+              + " of the caller's sidecar, or give it the context none.");
 
   private static final Pattern READING_VERB =
       Pattern.compile(
@@ -78,7 +79,7 @@ final class ReadOnlyCall {
   /** Answers at once, since the handler may catch the error, and its response is not held. */
   private synchronized SQLException refuse() throws IOException {
     if (response != null && !response.isCommitted()) {
-      REFUSAL.answer(response);
+      Middleware.answer(response, REFUSAL);
       response.setContentLength(0);
       response.flushBuffer();
     }

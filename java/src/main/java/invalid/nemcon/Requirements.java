@@ -34,7 +34,12 @@ final class Requirements implements ApplicationContextInitializer<ConfigurableAp
           org.hibernate.resource.transaction.internal.TransactionCoordinatorBuilderInitiator#initiateService
           """,
           "feign.Client",
-          "feign.Capability#enrich");
+          "feign.Capability#enrich",
+          "io.grpc.ManagedChannelBuilder",
+          """
+          io.grpc.ConfiguratorRegistry#getDefaultRegistry
+          io.grpc.InternalManagedChannelBuilder#interceptWithTarget
+          """);
 
   @Override
   public void initialize(ConfigurableApplicationContext context) {
@@ -43,11 +48,17 @@ final class Requirements implements ApplicationContextInitializer<ConfigurableAp
       throw new IllegalStateException(
           "nemcon needs Spring Boot 3.5 or newer, and this application has " + version + ".");
     }
+    if (!Reflection.isPresent("org.springframework.jdbc.core.JdbcTemplate")) {
+      throw new IllegalStateException(
+          "nemcon needs the library org.springframework:spring-jdbc, also in an application without"
+              + " a database. Add it to the dependencies.");
+    }
     HOOKS.forEach((library, hooks) -> {
       if (Reflection.isPresent(library)) {
         hooks.lines().forEach(Requirements::require);
       }
     });
+    UnseenCalls.install();
   }
 
   private static void require(String hook) {

@@ -43,6 +43,7 @@ final class Run {
   /** The ticket of a request in the middle of a chain, or null if the transaction begins here. */
   private final Map<String, String> joins;
 
+  private final EarlierEntities earlierEntities;
   private final List<Entry> unused = new ArrayList<>();
   private final List<Entry> calls = new ArrayList<>();
   private Deadline deadline;
@@ -52,9 +53,23 @@ final class Run {
 
   private boolean isOver;
 
+  /** For a request that has joined another caller's transaction. */
   Run(Server server, Map<String, String> joins) {
     this.server = server;
     this.joins = joins;
+    earlierEntities = null;
+  }
+
+  /** For a transaction that begins here. Takes what its earlier runs have saved. */
+  Run(Server server, EarlierEntities earlierEntities) {
+    this.server = server;
+    this.earlierEntities = earlierEntities;
+    joins = null;
+  }
+
+  /** Returns null for a request that has joined, whose rerun is a new request. */
+  EarlierEntities earlierEntities() {
+    return earlierEntities;
   }
 
   /** Returns an answer as nemcon takes it. Takes what returns a header, or null. */
@@ -100,6 +115,14 @@ final class Run {
     entry.report().putAll(call);
     calls.add(entry);
     return entry;
+  }
+
+  /** Whether a call with a ticket waits for this participant's service. */
+  synchronized boolean isCalling(String participant) {
+    return calls.reversed().stream()
+        .anyMatch(each ->
+            each.target().participant().equals(participant)
+                && !each.report().containsKey("answer"));
   }
 
   synchronized List<Target> targets() {

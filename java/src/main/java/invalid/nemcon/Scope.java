@@ -22,6 +22,9 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
   static final Scope OUTSIDE = new Scope("none", null);
   static final String REQUEST_ATTRIBUTE = Scope.class.getName();
 
+  private static final boolean HAS_SERVLETS =
+      Reflection.isPresent("jakarta.servlet.Filter")
+          && Reflection.isPresent("org.springframework.web.context.request.RequestContextHolder");
   private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
   Scope(String context, Part part) {
@@ -34,18 +37,7 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
    */
   static Scope current() {
     var scope = CURRENT.get();
-    if (scope != null) {
-      return scope;
-    }
-    if (!(RequestContextHolder.getRequestAttributes()
-        instanceof ServletRequestAttributes inherited)) {
-      return null;
-    }
-    try {
-      return (Scope) inherited.getRequest().getAttribute(REQUEST_ATTRIBUTE);
-    } catch (IllegalStateException recycled) {
-      return null;
-    }
+    return scope == null && HAS_SERVLETS ? Inherited.scope() : scope;
   }
 
   /**
@@ -55,6 +47,22 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
   static Part joinedPart() {
     var scope = CURRENT.get();
     return scope == null ? null : scope.part;
+  }
+
+  <T, E extends Throwable> T call(ScopedValue.CallableOp<T, E> work) throws E {
+    var outer = enter();
+    try {
+      return work.call();
+    } finally {
+      restore(outer);
+    }
+  }
+
+  void run(Runnable work) {
+    call(() -> {
+      work.run();
+      return null;
+    });
   }
 
   /** Returns the thread's former scope, for {@link #restore}. */
@@ -69,6 +77,21 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
       CURRENT.remove();
     } else {
       CURRENT.set(outer);
+    }
+  }
+
+  /** This class is loaded only if the application has servlets. */
+  private static final class Inherited {
+    static Scope scope() {
+      if (!(RequestContextHolder.getRequestAttributes()
+          instanceof ServletRequestAttributes inherited)) {
+        return null;
+      }
+      try {
+        return (Scope) inherited.getRequest().getAttribute(REQUEST_ATTRIBUTE);
+      } catch (IllegalStateException recycled) {
+        return null;
+      }
     }
   }
 }

@@ -40,6 +40,11 @@ record Services(Map<String, String> participants, List<String> unprobed) {
     return participants.getOrDefault(place, participants.get(place.replaceFirst(":\\d+$", "")));
   }
 
+  /** Counts only the entries that name a port. */
+  String participantAtPort(URI address) {
+    return participants.get(placeOf(address));
+  }
+
   /** The user may be a secret. A name with an underscore is no host for a URI. */
   static String authorityOf(URI address) {
     return ("" + address.getRawAuthority()).replaceFirst(".*@", "");

@@ -42,14 +42,13 @@ record Settings(
   }
 
   private static URI checkedUrl(String text) {
-    var url = URI.create(text);
-    if (url.getHost() == null || !List.of("http", "https").contains("" + url.getScheme())) {
+    if (!text.matches("https?://[^/\\s]+/?") || URI.create(text).getHost() == null) {
       throw new IllegalStateException(
           "nemcon.url, or NEMCON_URL, has "
-              + url
+              + text
               + ". Set it to the address of nemcon serve or a sidecar, such as"
               + " http://127.0.0.1:7410.");
     }
-    return url;
+    return URI.create(text);
   }
 }

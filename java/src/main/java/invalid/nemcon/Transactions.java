@@ -5,6 +5,7 @@ import java.net.URI;
 import java.sql.SQLException;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -110,11 +111,12 @@ public final class Transactions implements DisposableBean {
     }
     var fields = fieldsOf(task.options());
     var deadline = Deadline.after(task.options().timeout().toMillis());
-    var ending = runOnce(task, fields, deadline);
+    var entities = new EarlierEntities();
+    var ending = runOnce(task, fields, deadline, entities);
     while (ending.answer().get("afterMs") instanceof Number ms && deadline.sleep(ms.longValue())) {
       fields.put("past", ending.answer().get("past"));
       try {
-        ending = runOnce(task, fields, deadline);
+        ending = runOnce(task, fields, deadline, entities);
       } catch (NemconException error) {
         // A begin that the deadline has cut off says less than the run before it.
         if (deadline.leftMs() > 0) {
@@ -179,8 +181,9 @@ public final class Transactions implements DisposableBean {
     return fields;
   }
 
-  private Ending runOnce(Task task, Map<String, Object> fields, Deadline deadline) {
-    var run = new Run(application.settings().server(), null);
+  private Ending runOnce(
+      Task task, Map<String, Object> fields, Deadline deadline, EarlierEntities entities) {
+    var run = new Run(application.settings().server(), entities);
     Map<String, Object> opened = Map.of();
     try {
       opened = run.begin(fields, expected.getOrDefault(task.site(), List.of()), deadline);
@@ -242,7 +245,7 @@ public final class Transactions implements DisposableBean {
           "transaction",
           id,
           "outcome",
-          mayCommit ? "unknown" : "aborted",
+          mayCommit ? part.readOutcome().name().toLowerCase(Locale.ROOT) : "aborted",
           "reason",
           error.reason(),
           "detail",
