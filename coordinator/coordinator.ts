@@ -24,6 +24,7 @@ import {
   type Envelope,
   type GroupEntry,
   type Journal,
+  type IncarnationStart,
   type Observer,
   type Random,
   type RetentionTimes,
@@ -59,6 +60,7 @@ import { TransactionRunner, type TransactionSpans } from "./transactions/runner.
 import { Sessions } from "./transactions/sessions.ts";
 import { ConvoyNotices } from "./convoys/notices.ts";
 import { ConvoyPromises } from "./convoys/promises.ts";
+import { firstSequenceOf } from "./ids/check.ts";
 import { ClosedIds } from "./ids/closed-ids.ts";
 import type { EarlierIds } from "./ids/earlier-ids.ts";
 import { durableNetwork, type CoordinatorNetwork } from "./network.ts";
@@ -69,8 +71,8 @@ export { coordinatorIdKnowledge, Ids };
 export interface CoordinatorOptions {
   readonly node: NodeId;
   readonly incarnation: number;
-  /** The sequence number of its first id. Default 1. */
-  readonly firstId?: number;
+  /** Those of its journal. Without them its ids begin at 1, and have no check. */
+  readonly starts?: readonly IncarnationStart[];
   readonly times: Times;
   readonly defaultProtocol: ProtocolName;
   /** Whether protocols may run that can break atomicity. */
@@ -144,7 +146,9 @@ export class Coordinator {
   constructor(options: CoordinatorOptions) {
     const { node, incarnation, times, clock, scheduler, random, journal, retention, observer } = options;
     this.options = options;
-    this.ids = new Ids(node, incarnation, options.firstId);
+    const { starts = [] } = options;
+    const start = starts.at(-1);
+    this.ids = new Ids(node, incarnation, start === undefined ? 1 : firstSequenceOf(start));
     const isUp = (peer: NodeId): boolean => options.network.isUp(peer);
     const { limits, rateOf } = options;
     this.admission = new Admission({ nowMs: () => clock.nowMs(), limit: limits.queue, ...(rateOf && { rateOf }) });
@@ -233,7 +237,17 @@ export class Coordinator {
     });
     const mostBranches = options.limits.participants;
     const { isInStore = () => false } = options;
-    this.checks = new RequestChecks({ node, incarnation, mostBranches, isInStore, engine, ids, groups, sessions });
+    this.checks = new RequestChecks({
+      node,
+      incarnation,
+      starts,
+      mostBranches,
+      isInStore,
+      engine,
+      ids,
+      groups,
+      sessions,
+    });
     const recent = (this.recent = new RecentTransactions({
       capacity: options.recent ?? 0,
       calendarMs: () => clock.calendarMs(),
@@ -341,8 +355,8 @@ export class Coordinator {
   }
 
   /** @param caller who may use the ids. Default: none is known */
-  openBlock(count: number, caller?: string): Block & ReturnType<ProtocolSelector["idForm"]> {
-    return { ...this.ids.openBlock(count, caller), ...this.protocolSelector.idForm() };
+  openBlock(count: number, caller?: string, takesSteps?: boolean): Block & ReturnType<ProtocolSelector["idForm"]> {
+    return { ...this.ids.openBlock(count, caller, takesSteps), ...this.protocolSelector.idForm() };
   }
 
   unusedIn(block: Block): number {

@@ -147,8 +147,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
       ...host.ports,
       allowUnsafe: config.protocol.unsafe === "allowed",
       acceptors: config.acceptors.map(parseNodeAddress).filter((member) => member !== null),
-      // A copy of this journal may have run the same incarnation: a random first number keeps their ids apart.
-      firstId: 1 + (journal.starts.at(-1)?.boot ?? 0) * 2 ** 8,
+      starts: journal.starts,
       times: { ...times, decisionMs: times.acknowledgementMs },
       defaultProtocol: defaultProtocol(config),
       retention: { ...outcomes, sweepMs: SWEEP_MS },

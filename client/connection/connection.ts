@@ -19,7 +19,7 @@ import {
 } from "../../runtime/net/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { setTraceContext, type TraceContext } from "../../runtime/trace-context/index.ts";
-import { isStreamed, STREAMED_REQUEST_BYTES, type Method } from "../../service/grpc/index.ts";
+import { ID_STEPS_KEY, isStreamed, STREAMED_REQUEST_BYTES, type Method } from "../../service/grpc/index.ts";
 import { firstReady } from "./attempts.ts";
 import { CallStream } from "./call-stream.ts";
 
@@ -48,6 +48,13 @@ export interface OpenConnection {
  * @throws NemconError COORDINATOR_UNREACHABLE if it is known why there is no connection
  */
 export type Dial = (address: string, signal: AbortSignal) => Promise<OpenConnection | null>;
+
+/** What this library says of itself when it opens a stream. */
+export function streamMetadata(): Metadata {
+  const metadata = new Metadata();
+  metadata.set(ID_STEPS_KEY, "1");
+  return metadata;
+}
 
 /** How long after a stream of calls was not answered another one is tried, in milliseconds. */
 const TRY_AGAIN_MS = 10_000;
@@ -157,7 +164,7 @@ class GrpcConnection implements OpenConnection {
   duplex<Request, Answer>(method: Method<Request, Answer>): ClientDuplexStream<Request, Answer> {
     const { path, requestSerialize, responseDeserialize } = method;
     this.callsLeft -= 1;
-    return this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
+    return this.client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, streamMetadata());
   }
 
   answers<Request, Answer>(method: Method<Request, Answer>, request: Request): ClientReadableStream<Answer> {

@@ -11,7 +11,7 @@ import {
 import { code } from "../../runtime/errors/index.ts";
 import { setTraceContext, type TraceContext } from "../../runtime/trace-context/index.ts";
 import type { Method } from "../../service/grpc/index.ts";
-import type { OpenConnection } from "./connection.ts";
+import { streamMetadata, type OpenConnection } from "./connection.ts";
 
 export interface DirectServer {
   readonly services: readonly { readonly definition: ServiceDefinition; readonly implementation: object }[];
@@ -111,7 +111,7 @@ export class DirectConnection implements OpenConnection {
     });
     Object.assign(server, call, {
       getDeadline: () => Number.POSITIVE_INFINITY,
-      metadata: new Metadata(),
+      metadata: streamMetadata(),
       write: (answer: never) => toClient(method.responseDeserialize(served.responseSerialize(answer))),
     });
     // As gRPC does it: an error that is emitted becomes the status, and the client of a stream that is destroyed hears

@@ -22,7 +22,7 @@ export class IdSupply {
   private readonly returned: SuppliedId[] = [];
 
   add(block: IdBlock): void {
-    this.blocks.push({ block, next: block.first });
+    this.blocks.push({ block, next: 0 });
   }
 
   /** An unused id; null: there are none until the coordinator sends more. */
@@ -33,8 +33,8 @@ export class IdSupply {
     if (first === undefined) return null;
     const { block, next } = first;
     first.next += 1;
-    if (first.next === block.first + block.count) this.blocks.shift();
-    return { block, sequence: next };
+    if (first.next === block.count) this.blocks.shift();
+    return { block, sequence: block.first + next * (block.step || 1) };
   }
 
   /** The coordinator refused the request, so the id is still unused. */

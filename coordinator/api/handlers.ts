@@ -2,6 +2,7 @@
 
 import type * as proto from "../../proto/gen/index.ts";
 import {
+  ID_STEPS_KEY,
   batchToProto,
   parkedPlaceFromProto,
   parkedToProto,
@@ -59,7 +60,8 @@ export function serveTransactions(coordinator: Coordinator, options: Transaction
       CallStream: callStreamHandler(handlers, options.calendarMs),
       // Most load arrives on this stream, so its submits use callbacks and packed results.
       SubmitStream: (stream) => {
-        serveStream(stream, { identity: identityOf(stream), coordinator, transactions, pace, scheduler, elsewhere });
+        const client = { identity: identityOf(stream), takesSteps: stream.metadata.get(ID_STEPS_KEY).length > 0 };
+        serveStream(stream, { ...client, coordinator, transactions, pace, scheduler, elsewhere });
       },
     },
     participant: handlers.participant,

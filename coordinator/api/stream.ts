@@ -48,6 +48,8 @@ const ANSWER_BYTES = 128;
 export interface StreamOptions {
   /** The name of the stream's caller; null: none is known. */
   readonly identity: string | null;
+  /** Whether the client has sent the metadata `ID_STEPS_KEY`. */
+  readonly takesSteps?: boolean;
   readonly coordinator: Pick<Coordinator, "ids" | "openBlock" | "retire">;
   readonly transactions: Pick<LocalTransactions, "start">;
   readonly pace: RefusalPace;
@@ -61,7 +63,7 @@ export function serveStream(
     ServerDuplexStream<Request, proto.SubmitStreamResponse>,
     "write" | "end" | "emit" | "pause" | "resume" | "on" | "writableNeedDrain"
   >,
-  { identity, coordinator, transactions, pace, scheduler, elsewhere }: StreamOptions,
+  { identity, takesSteps = false, coordinator, transactions, pace, scheduler, elsewhere }: StreamOptions,
 ): void {
   const caller = { identity, leftMs: Number.POSITIVE_INFINITY };
   const ids = new StreamIds(coordinator.ids);
@@ -111,7 +113,7 @@ export function serveStream(
   };
   const refill = (): void => {
     if (gone || !ids.isLow()) return;
-    const block = coordinator.openBlock(BLOCK_IDS, identity ?? "");
+    const block = coordinator.openBlock(BLOCK_IDS, identity ?? "", takesSteps);
     ids.add(block);
     write({
       ids: {

@@ -2,6 +2,7 @@
 
 import { parseTransactionId, type TransactionId } from "../../protocols/index.ts";
 import type { GroupEntry, IdRange } from "../../runtime/engine/index.ts";
+import { stepAt } from "../ids/check.ts";
 
 export interface KeptGroup extends Pick<GroupEntry, "version" | "from" | "acceptors" | "reason" | "atMs"> {
   /** Transactions with this group that have not ended. */
@@ -42,5 +43,6 @@ export function keptGroups(groups: readonly GroupEntry[], { open, held, unknown 
 }
 
 function sizeOf({ first, last }: IdRange): number {
-  return (parseTransactionId(last)?.sequence ?? 0) - (parseTransactionId(first)?.sequence ?? 0) + 1;
+  const [from = 0, to = 0] = [first, last].map((id) => parseTransactionId(id)?.sequence);
+  return Math.ceil((to - from + 1) / stepAt(from));
 }

@@ -13,10 +13,13 @@ import {
   type TransactionId,
 } from "../../protocols/index.ts";
 import type { IdRange } from "../../runtime/engine/index.ts";
+import { distanceToChecked, stepAt } from "./check.ts";
 
 export interface Block {
   readonly first: number;
   readonly count: number;
+  /** The distance between its sequence numbers. Above 1, an id with a group has the number after that of its place. */
+  readonly step: number;
   /** The part of an id before the eight base-36 digits of its sequence number. */
   readonly prefix: string;
 }
@@ -24,6 +27,7 @@ export interface Block {
 interface OpenBlock {
   readonly first: number;
   readonly count: number;
+  readonly step: number;
   /** The name of the caller who has the ids; empty: none is known. */
   readonly caller: string;
   readonly used: Uint8Array;
@@ -51,8 +55,8 @@ export class Ids {
   constructor(self: NodeId, incarnation: number, first = 1) {
     this.self = self;
     this.incarnation = incarnation;
-    this.first = first;
-    this.nextSequence = first;
+    this.first = first + (stepAt(first) === 1 ? 0 : distanceToChecked(self, incarnation, first));
+    this.nextSequence = this.first;
     this.prefix = this.idOf(0).slice(0, -SEQUENCE_WIDTH);
   }
 
@@ -62,18 +66,25 @@ export class Ids {
    * @param group name of the acceptors' group; "": the protocol has no acceptors
    */
   next(group = ""): TransactionId {
-    const id = this.idOf(this.nextSequence, group);
-    this.nextSequence += 1;
-    return id;
+    const step = stepAt(this.nextSequence);
+    return this.idOf(this.take(1, step) + (step > 1 && group !== "" ? 1 : 0), group);
   }
 
-  /** @param caller who may use the ids */
-  openBlock(count: number, caller = ""): Block {
-    const first = this.nextSequence;
-    this.nextSequence += count;
+  /** @param caller who may use the ids @param takesSteps whether that caller can form ids with a check */
+  openBlock(count: number, caller = "", takesSteps = true): Block {
+    const step = takesSteps ? stepAt(this.nextSequence) : 1;
+    const first = this.take(count, step);
     const [used, spent] = [new Uint8Array(count), new Uint8Array(count)];
-    this.blocks.push({ first, count, caller, used, low: 0, left: count, spent, unspent: count });
-    return { first, count, prefix: this.prefix };
+    this.blocks.push({ first, count, step, caller, used, low: 0, left: count, spent, unspent: count });
+    return { first, count, step, prefix: this.prefix };
+  }
+
+  /** Leaves the next number at one that passes the check. @returns the first of these */
+  private take(count: number, step: number): number {
+    const first = this.nextSequence;
+    const between = stepAt(first);
+    this.nextSequence += Math.ceil((count * step) / between) * between;
+    return first;
   }
 
   /** Unused ids of this block can't be used any more. */
@@ -112,7 +123,7 @@ export class Ids {
     const block = this.blocks[at];
     if (block === undefined || !isUnusedIn(block, sequence)) return false;
     spendIn(block, sequence);
-    block.used[sequence - block.first] = 1;
+    block.used[offsetIn(block, sequence)] = 1;
     block.left -= 1;
     while (block.low < block.count && block.used[block.low] === 1) block.low += 1;
     // A stream may live as long as the process, so used blocks are removed.
@@ -147,10 +158,10 @@ export class Ids {
   /** Exactly the unused ids: a range that also covers used ones would keep those from being closed. */
   unused(): IdRange[] {
     const ranges: IdRange[] = [];
-    for (const { first, count, used, low } of this.blocks)
+    for (const { first, count, step, used, low } of this.blocks)
       for (let from = low; from < count;) {
         const to = placeOf(1, used, from);
-        ranges.push({ first: this.idOf(first + from), last: this.idOf(first + to - 1, LAST_GROUP) });
+        ranges.push({ first: this.idOf(first + from * step), last: this.idOf(first + to * step - 1, LAST_GROUP) });
         from = placeOf(0, used, to);
       }
     return ranges;
@@ -174,19 +185,24 @@ export class Ids {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const block = this.blocks[middle];
-      if (block !== undefined && block.first + block.count <= sequence) low = middle + 1;
+      if (block !== undefined && offsetIn(block, sequence) >= block.count) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 }
 
-function isUnusedIn({ first, used }: OpenBlock, sequence: number): boolean {
-  return sequence >= first && used[sequence - first] === 0;
+/** The place of a sequence number in a block. It is negative before the block. */
+export function offsetIn({ first, step }: Pick<Block, "first" | "step">, sequence: number): number {
+  return Math.floor((sequence - first) / step);
+}
+
+function isUnusedIn(block: OpenBlock, sequence: number): boolean {
+  return sequence >= block.first && block.used[offsetIn(block, sequence)] === 0;
 }
 
 function spendIn(block: OpenBlock, sequence: number): void {
-  const offset = sequence - block.first;
+  const offset = offsetIn(block, sequence);
   if (block.spent[offset] !== 0) return;
   block.spent[offset] = 1;
   block.unspent -= 1;

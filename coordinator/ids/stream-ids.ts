@@ -6,7 +6,7 @@
  */
 
 import type { TransactionId } from "../../protocols/index.ts";
-import type { Block, Ids } from "./ids.ts";
+import { offsetIn, type Block, type Ids } from "./ids.ts";
 
 /**
  * An id that is kept for reuse stays until so many further blocks were given. The client has had its answer by then,
@@ -44,12 +44,13 @@ export class StreamIds {
     this.supply.push(block);
   }
 
-  /** Counts the id of a submit that has arrived. @returns its sequence number; null: it is not of this stream's blocks */
+  /** Counts the id of a submit that has arrived. @returns the sequence number of its place; null: it is not of this stream's blocks */
   spend(id: TransactionId): number | null {
-    const sequence = this.ids.sequenceOf(id);
-    if (sequence === null) return null;
-    const block = this.blocks.findLast(({ first }) => first <= sequence);
-    if (block === undefined || sequence >= block.first + block.count) return null;
+    const named = this.ids.sequenceOf(id);
+    if (named === null) return null;
+    const block = this.blocks.findLast(({ first }) => first <= named);
+    if (block === undefined || offsetIn(block, named) >= block.count) return null;
+    const sequence = block.first + offsetIn(block, named) * block.step;
     this.ids.spend(sequence);
     this.reusable.delete(sequence);
     return sequence;

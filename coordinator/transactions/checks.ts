@@ -1,9 +1,10 @@
 /** What a coordinator checks in requests: that it can answer for an id, and that participants can take part. */
 
 import { parseTransactionId, type NodeId, type TransactionId } from "../../protocols/index.ts";
-import { namesOf, type Engine } from "../../runtime/engine/index.ts";
+import { namesOf, type Engine, type IncarnationStart } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Groups } from "../cluster/groups.ts";
+import { verdictOnId } from "../ids/check.ts";
 import type { Ids } from "../ids/ids.ts";
 import type { Sessions } from "./sessions.ts";
 import { unknownTransaction } from "./status.ts";
@@ -18,6 +19,8 @@ export interface ChecksOptions {
   readonly mostBranches: number;
   /** Whether a participant of this name has its journal in the coordinators' store. */
   readonly isInStore: (participant: string) => boolean;
+  /** Of this coordinator's journal; empty: its ids have no check. */
+  readonly starts: readonly IncarnationStart[];
   readonly engine: Engine;
   readonly ids: Ids;
   readonly groups: Groups;
@@ -107,6 +110,26 @@ export class RequestChecks {
   here(id: TransactionId): void {
     const isKnown = this.engine.isLive(id) || this.engine.outcomes.get(id) !== undefined;
     if (!this.isMine(id) && !isKnown && this.options.groups.of(id) === null) this.mine(id);
+  }
+
+  /**
+   * Checks that an id has a record, or else is one that a coordinator may have given out. Only then may its abort be
+   * presumed. It precedes any ballot, which would leave a record.
+   *
+   * @param isOfHolder whether the request stems from the transaction's own client, who has not typed its id
+   * @throws NemconError UNKNOWN_TRANSACTION
+   */
+  notMistyped(id: TransactionId, isOfHolder: boolean): void {
+    const { node, starts, sessions, groups } = this.options;
+    if (starts.length === 0 || sessions.get(id) !== undefined) return;
+    if (this.engine.isLive(id) || this.engine.outcomes.get(id) !== undefined) return;
+    const verdict = verdictOnId(id, this.options);
+    const hasOtherGroup = parseTransactionId(id)?.group !== "" && groups.of(id) === null;
+    if (!hasOtherGroup && (verdict === "sound" || (verdict === "doubtful" && isOfHolder))) return;
+    throw new NemconError(
+      "UNKNOWN_TRANSACTION",
+      `${node} has no record of ${id}, and that id fails its check. It may be cut, mistyped, or of another cluster. This says nothing about the transaction that you mean: copy its id again.`,
+    );
   }
 
   mine(id: TransactionId): void {

@@ -45,6 +45,7 @@ export class Queries {
     const open = this.sessions.get(id) === undefined ? null : this.statusNow(id);
     if (open !== null) return Promise.resolve(open);
     this.checks.confirmed(id);
+    this.checks.notMistyped(id, false);
     return new Promise((resolve, reject) => {
       // The engine answers only when what it tells is durable.
       this.engine.ask(id, this.options.protocolSelector.forLookup(id), (answer) => {

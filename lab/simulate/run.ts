@@ -156,6 +156,7 @@ class Run {
             : { keepMs, maxBytes: journalBytes, sweepMs: 1_000 },
         lockWaitMs,
         queue,
+        hasCheckedIds: seed % 4 === 0,
         times: { ...defaultTimes, idleMs, decisionMs },
         ...(options.trace === undefined ? {} : { trace: options.trace }),
         ...(options.store === undefined ? {} : { store: options.store }),

@@ -145,6 +145,8 @@ export interface WorldOptions {
   readonly lockWaitMs: number;
   /** How many transactions a coordinator accepts at once. */
   readonly queue: number;
+  /** Whether ids have a real server's check. Without it they count from 1, which is easier to read. */
+  readonly hasCheckedIds?: boolean;
   /** How many branches a coordinator accepts in a transaction. */
   readonly branches: number;
   readonly latencyMs: number;

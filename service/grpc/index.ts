@@ -9,6 +9,7 @@ export {
 } from "./handlers.ts";
 export { outcomeFrom, outcomeMessage } from "./messages.ts";
 export {
+  ID_STEPS_KEY,
   idInBlock,
   operationsFromProto,
   operationToProto,

@@ -18,18 +18,29 @@ import {
 } from "../../runtime/values/index.ts";
 import { asNative } from "../index.ts";
 
+/** The metadata by which a client of SubmitStream says that it reads the field `step`. */
+export const ID_STEPS_KEY = "nemcon-id-steps";
+
 /** The fields of TransactionIds that all ids of a block share. */
 export interface IdForm {
   readonly prefix: string;
+  /** A coordinator of 0.24.0 sends 0. */
+  readonly step: number;
   readonly group: string;
   readonly groupProtocols: readonly string[];
 }
 
-/** Builds an id of a block for a transaction under `protocol`; "": the coordinator's default protocol. */
-export function idInBlock({ prefix, group, groupProtocols }: IdForm, sequence: number, protocol: string): string {
+/**
+ * Builds an id of a block for a transaction under `protocol`; "": the coordinator's default protocol.
+ *
+ * @param place the block's first number, or one that is whole steps after it
+ */
+export function idInBlock({ prefix, step, group, groupProtocols }: IdForm, place: number, protocol: string): string {
+  const hasGroup = groupProtocols.includes(protocol);
+  const sequence = hasGroup && step > 1 ? place + 1 : place;
   const high = Math.floor(sequence / HALF);
   const id = prefix + digitsOf(high) + digitsOf(sequence - high * HALF);
-  return groupProtocols.includes(protocol) ? `${id}-${group}` : id;
+  return hasGroup ? `${id}-${group}` : id;
 }
 
 /** A sequence is formatted in two halves: V8 formats a number of more than 31 bits by slow divisions. */

@@ -80,7 +80,12 @@ export class SimulatedClients {
     this.last = key;
     this.taken += 1;
     const named = block.groupProtocols.includes(protocol) ? block.group : "";
-    return transactionId(name, incarnation, block.first + offset, named);
+    return transactionId(
+      name,
+      incarnation,
+      block.first + offset * block.step + (named !== "" && block.step > 1 ? 1 : 0),
+      named,
+    );
   }
 
   /**

@@ -54,6 +54,7 @@ export class CoordinatorHost extends Host {
     const { world, name } = this;
     this.running = new Coordinator({
       ...ports,
+      starts: world.options.hasCheckedIds === true ? [{ incarnation: ports.incarnation, boot: 0, sequence: 0 }] : [],
       times: world.options.times,
       defaultProtocol: world.options.protocol,
       retention: world.options.retention,

@@ -22,7 +22,7 @@ test("the ids of a block are the ones that its coordinator will know, each once"
 
 test("an id names the acceptors' group under the protocols that have one", () => {
   const supply = new IdSupply();
-  supply.add({ prefix: "c.0001.", first: 1, count: 3, ...form });
+  supply.add({ prefix: "c.0001.", first: 1, count: 3, step: 1, ...form });
   expect(["", "2pc", "paxos-commit"].map((protocol) => take(supply, protocol))).toEqual([
     "c.0001.00000001-k3f9x2ab",
     "c.0001.00000002",
@@ -32,7 +32,7 @@ test("an id names the acceptors' group under the protocols that have one", () =>
 
 test("an id that was not begun with is the next one under any protocol, so that none is left unused", () => {
   const supply = new IdSupply();
-  supply.add({ prefix: "c.0001.", first: 35, count: 2, ...form });
+  supply.add({ prefix: "c.0001.", first: 35, count: 2, step: 0, ...form });
   const first = supply.take()!;
   expect(textOf(first, "paxos-commit")).toBe("c.0001.0000000z-k3f9x2ab");
   supply.giveBack(first);

@@ -129,7 +129,7 @@ test("a stream neither spends nor ends the ids of another stream", () => {
   const [earlier, own, later] = [stream(ids), stream(ids), stream(ids)];
   for (const sequence of [...range(1, BLOCK), ...range(2 * BLOCK + 1, BLOCK)]) own.send(sequence, "joined");
   for (const tell of own.told) tell(COMMITTED, "");
-  for (const block of [earlier, own, later].map(({ blocks }) => ({ ...blocks[0]!, prefix: "" })))
+  for (const block of [earlier, own, later].map(({ blocks }) => ({ ...blocks[0]!, step: 1, prefix: "" })))
     expect([ids.unusedIn(block), ids.unspentIn(block)]).toEqual([BLOCK, BLOCK]);
 });
 

@@ -12,6 +12,7 @@ export interface TransactionIds {
   'packing'?: (number);
   'skipsNotes'?: (boolean);
   'takesTracestate'?: (boolean);
+  'step'?: (number);
 }
 
 export interface TransactionIds__Output {
@@ -23,4 +24,5 @@ export interface TransactionIds__Output {
   'packing': (number);
   'skipsNotes': (boolean);
   'takesTracestate': (boolean);
+  'step': (number);
 }

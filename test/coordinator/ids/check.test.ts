@@ -1,0 +1,127 @@
+/** No lookup tells a cut, mistyped or foreign id as aborted. */
+
+import { describe, expect, test } from "vitest";
+import { CHECKED_STEP, firstSequenceOf, stepAt, verdictOnId } from "../../../coordinator/ids/check.ts";
+import { Ids } from "../../../coordinator/ids/ids.ts";
+import { transactionId, type ProtocolName } from "../../../protocols/index.ts";
+import type { IncarnationStart } from "../../../runtime/engine/index.ts";
+import { idInBlock } from "../../../service/grpc/index.ts";
+import { WITH_ACCEPTORS } from "../stage/cluster.ts";
+import { Stage } from "../stage/stage.ts";
+
+const ALPHABET = "0123456789abcdefghijklmnopqrstuvwxyz".split("");
+const startsOf = (...boots: number[]): IncarnationStart[] =>
+  boots.map((boot, at) => ({ incarnation: at + 1, boot, sequence: 10 * at }));
+
+/** Every cut, every change or loss of one character, and every swap of neighbours. */
+function slipsOf(id: string): string[] {
+  const slips = id.split("").flatMap((character, at) => {
+    const [before, after] = [id.slice(0, at), id.slice(at + 1)];
+    const swapped = before + after.slice(0, 1) + character + after.slice(1);
+    return [before, after, before + after, swapped, ...ALPHABET.map((other) => before + other + after)];
+  });
+  return [...new Set(slips)].filter((slip) => slip !== id);
+}
+
+const toldOf = (stage: Stage, id: string) =>
+  Promise.try(() => stage.status({ id })).then(
+    (status) => (typeof status === "object" ? status.state : "waits"),
+    (error: { reason: string }) => error.reason,
+  );
+
+describe.for<ProtocolName>(["2pc", "3pc", "paxos-commit"])("under %s", (protocol) => {
+  test.for([0, 77, 2 ** 31 + 12_345, 2 ** 32 - 1])("no slip of an id has an outcome, at the boot %i", async (boot) => {
+    const options = { ...WITH_ACCEPTORS, allowUnsafe: true };
+    let stage = new Stage({ ...options, incarnation: 1, starts: startsOf(boot) });
+    const block = stage.coordinator.openBlock(3, "ann");
+    const ofBlock = [0, 1, 2].map((at) =>
+      stage.submit({ protocol, id: idInBlock(block, block.first + at * block.step, protocol) }),
+    );
+    const begun = [0, 1, 2].map(() => stage.begin({}, protocol));
+    for (const each of begun) await stage.abort(each);
+    const ids = [ofBlock[1]!.id, begun[1]!.id];
+    expect(await toldOf(stage, ids[1]!)).toBe("aborted");
+    const boots = [boot];
+    for (const next of [5, 2 ** 30, null]) {
+      const told = new Set<string>();
+      for (const slip of ids.flatMap(slipsOf)) told.add(await toldOf(stage, slip));
+      expect([...told].toSorted()).toEqual(
+        ["INVALID_TRANSACTION_ID", "NOT_MINE", "UNKNOWN_TRANSACTION"].filter((each) => told.has(each)),
+      );
+      for (const id of ids) expect(await toldOf(stage, id)).not.toMatch(/^[A-Z]/);
+      if (next === null) break;
+      boots.push(next);
+      stage = new Stage({ ...options, journal: stage.journal, incarnation: boots.length, starts: startsOf(...boots) });
+    }
+  });
+});
+
+test("after a restart an id without a record is aborted, and a slip of it can be neither committed nor aborted", async () => {
+  const { id } = new Stage({ incarnation: 1, starts: startsOf(9) }).begin();
+  const stage = new Stage({ incarnation: 2, starts: startsOf(9, 10) });
+  expect(await toldOf(stage, id)).toBe("aborted");
+  const slip = { id: slipsOf(id).at(-1)! };
+  for (const act of [() => stage.commit(slip), () => stage.abort(slip)])
+    await expect(Promise.try<unknown, []>(act)).rejects.toMatchObject({ reason: "UNKNOWN_TRANSACTION" });
+});
+
+test("an id of another cluster with the same names is not known, in the present incarnation and in an earlier one", async () => {
+  const stage = new Stage({ incarnation: 2, starts: startsOf(2 ** 28, 2 ** 28) });
+  stage.begin();
+  const told = [];
+  for (const boot of [2 ** 27, 2 ** 29])
+    for (const starts of [startsOf(boot), startsOf(0, boot)])
+      told.push(await toldOf(stage, new Stage({ incarnation: starts.length, starts }).begin().id));
+  expect(told).toEqual(Array(4).fill("UNKNOWN_TRANSACTION"));
+});
+
+test("an earlier incarnation with many rows may have given out many ids", () => {
+  const first = new Ids("C", 1, firstSequenceOf({ boot: 0 })).openBlock(1).first;
+  const far = transactionId("C", 1, first + CHECKED_STEP * 2 ** 26);
+  const verdictAfter = (sequence: number) =>
+    verdictOnId(far, {
+      node: "C",
+      ids: new Ids("C", 2),
+      starts: [...startsOf(0), { incarnation: 2, boot: 1, sequence }],
+    });
+  expect([verdictAfter(10), verdictAfter(1_000)]).toEqual(["wrong", "sound"]);
+});
+
+test("a transaction that was open at the upgrade from 0.24.0 is aborted", async () => {
+  const stage = new Stage({ incarnation: 2, starts: startsOf(1_000, 5) });
+  const ids = [256_001, 256_002, 256_000].map((sequence) => transactionId("C", 1, sequence));
+  expect(await Promise.all(ids.map((id) => toldOf(stage, id)))).toEqual(["aborted", "aborted", "UNKNOWN_TRANSACTION"]);
+});
+
+test("a client of 0.24.0 gets every number, learns its outcomes by a retry, and leaves the later ids their check", async () => {
+  const before = new Stage({ incarnation: 1, starts: startsOf(3) });
+  const block = before.coordinator.openBlock(40, "ann", false);
+  const id = idInBlock(block, block.first + 1, "");
+  await before.settled(Promise.resolve(before.submit({ id })));
+  expect([block.step, await toldOf(before, id)]).toEqual([1, "committed"]);
+  const stage = new Stage({ incarnation: 2, starts: startsOf(3, 4) });
+  const { answers } = stage.submit({ id });
+  expect(await toldOf(stage, before.begin().id)).toBe("aborted");
+  expect(answers).toMatchObject([{ outcome: "aborted" }]);
+});
+
+test("a place of a block is used once, with or without its group, and stays open until then", () => {
+  const ids = new Ids("C", 1, firstSequenceOf({ boot: 0 }));
+  const block = { ...ids.openBlock(2), group: "k3f9x2ab", groupProtocols: ["paxos-commit"] };
+  const at = (place: number, protocol: string) => idInBlock(block, block.first + place * block.step, protocol);
+  expect([at(0, "paxos-commit"), at(0, ""), ids.end].map((id) => ids.use(id))).toEqual([true, false, false]);
+  const [open] = ids.unused();
+  const isOpen = (id: string) => open!.first <= id && id <= open!.last;
+  expect([at(0, "paxos-commit"), at(1, ""), at(1, "paxos-commit"), ids.end].map(isOpen)).toEqual([
+    false,
+    true,
+    true,
+    false,
+  ]);
+});
+
+test("an incarnation that runs out of checked numbers goes on with every number", () => {
+  const ids = new Ids("C", 1, 32 * 36 ** 7 - 40);
+  const [, , third = 0, fourth] = [0, 1, 2, 3].map(() => ids.sequenceOf(ids.next()) ?? 0);
+  expect([stepAt(third), fourth]).toEqual([1, third + 1]);
+});
