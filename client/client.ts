@@ -5,12 +5,14 @@ import { checkArray, checkFunction, checkName, checkTime, NemconError } from "..
 import {
   admissionIn,
   enlistedRequest,
+  ORIGIN,
   parseJsonForProgram,
   Proofs,
   RERUNS,
   toNativeOperation,
   toSqlOperation,
   type NativeOption,
+  type OriginOption,
   type Parameters,
   type Result,
   type TransactRun,
@@ -438,6 +440,7 @@ export class ConnectedClient {
     const { protocol = this.protocol, initiator = "", key = "", keyAt, tickets, shared = [] } = options;
     checkKey(options);
     const invited = [...(tickets ?? [])];
+    const origin = (options as OriginOption)[ORIGIN];
     const request = () => ({
       protocol,
       initiator,
@@ -448,6 +451,7 @@ export class ConnectedClient {
       tickets: invited,
       ...(shared.length > 0 && { shared }),
       ...(lookUp && { lookUp }),
+      ...(origin && { origin }),
       client: "",
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),
@@ -457,8 +461,9 @@ export class ConnectedClient {
         awaitsParticipant: true,
         purpose: "begin",
       });
-    // A spare was begun without this call's key, age and trace.
-    const isPlain = since === 0 && key === "" && keyAt === undefined && initiator === "" && !deadline.traceContext;
+    // A spare was begun without this call's key, age, origin and trace.
+    const isPlain =
+      since === 0 && key === "" && keyAt === undefined && initiator === "" && !origin && !deadline.traceContext;
     const {
       answer,
       from,

@@ -15,7 +15,7 @@ export async function inSpan<O extends Outcome>(
     const outcome = await span.run(() => call(span.traceContext));
     const { kind, transaction } = outcome;
     span.note({ "nemcon.outcome": kind, ...(transaction === null ? {} : { "nemcon.transaction": transaction }) });
-    if (outcome.kind === "aborted") span.note({ "nemcon.reason": outcome.reason });
+    if (outcome.kind === "aborted") span.aborted(outcome.reason);
     return outcome;
   } catch (thrown) {
     span.failed(thrown);

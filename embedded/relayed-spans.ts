@@ -15,6 +15,7 @@ export type SpanEvent = { readonly id: number } & (
     }
   | { readonly kind: "note"; readonly attributes: Attributes }
   | { readonly kind: "failed"; readonly message: string }
+  | { readonly kind: "aborted"; readonly reason: string; readonly detail: string }
   | { readonly kind: "end"; readonly atMs: number }
 );
 
@@ -37,6 +38,7 @@ export function sendSpans(send: (event: SpanEvent) => void): Spans {
         isRecorded: true,
         note: (attributes) => send({ kind: "note", id, attributes }),
         failed: (thrown) => send({ kind: "failed", id, message: String(thrown) }),
+        aborted: (reason, detail = "") => send({ kind: "aborted", id, reason, detail }),
         run: (work) => work(),
         end: (atMs) => send({ kind: "end", id, atMs: calendarMs(atMs) }),
       };
@@ -55,6 +57,7 @@ export function recordSpans(spans: Spans): (event: SpanEvent) => void {
       open.set(id, spans.start(name, { ...options, parent, sinceMs: atMs - performance.timeOrigin }));
     } else if (event.kind === "note") span?.note(event.attributes);
     else if (event.kind === "failed") span?.failed(event.message);
+    else if (event.kind === "aborted") span?.aborted(event.reason, event.detail);
     else {
       span?.end(event.atMs - performance.timeOrigin);
       open.delete(event.id);

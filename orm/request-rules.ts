@@ -19,7 +19,12 @@ export {
   type EarlierResponse,
 } from "./enlist/requests/keys/rounds.ts";
 export { hasGraphqlErrors } from "./enlist/requests/response-body.ts";
-export { refusal, type StoredResponse, type WholeResponse } from "./enlist/requests/keys/stored-response.ts";
+export {
+  refusal,
+  withTransaction,
+  type StoredResponse,
+  type WholeResponse,
+} from "./enlist/requests/keys/stored-response.ts";
 export {
   failureOfError,
   failureOfOutcome,

@@ -31,11 +31,14 @@ interface OwnTables extends Required<Pick<proto.DescribeResponse, "topics" | "lo
 
 /** How long a server may take to tell of locks, in milliseconds. The console waits a little longer for the participant. */
 const LOCKS_MS = 1_000;
+/** How long the key that was read for a transaction is kept, in milliseconds. */
+const KEY_READING_MS = 60_000;
 
 export class ParticipantDescription implements DescribedRole {
   readonly operated: OperatedNode;
   private readonly options: DescriptionOptions;
   private readonly tables = new KeptAnswer(() => this.readTables());
+  private readonly keyReadings = new Map<TransactionId, { atMs: number; commits: Promise<FoundTransaction[]> }>();
 
   constructor(options: DescriptionOptions) {
     this.options = options;
@@ -117,6 +120,27 @@ export class ParticipantDescription implements DescribedRole {
   listed(transaction: TransactionId, { key, state }: FindRequest): FoundTransaction | null {
     const found = this.open(transaction, key) ?? this.committedWith(key, transaction);
     return found !== null && [found.key, ""].includes(key) && [found.state, ""].includes(state) ? found : null;
+  }
+
+  readKeys({ transaction, key, state }: FindRequest): Promise<FoundTransaction[]> {
+    if (!["", "committed"].includes(state)) return Promise.resolve([]);
+    if (transaction === "") return this.commitsBy("key", key);
+    // A transaction's page asks every few seconds.
+    for (const [oldest, { atMs }] of this.keyReadings)
+      if (performance.now() - atMs > KEY_READING_MS || this.keyReadings.size > MOST_DESCRIBED)
+        this.keyReadings.delete(oldest);
+    const reading = this.keyReadings.get(transaction) ?? {
+      atMs: performance.now(),
+      commits: this.commitsBy("transaction", transaction),
+    };
+    this.keyReadings.set(transaction, reading);
+    return reading.commits;
+  }
+
+  private async commitsBy(field: "key" | "transaction", wanted: string): Promise<FoundTransaction[]> {
+    const { engine, node } = this.operated;
+    const uses = await this.options.resource.tables.keys.search(field, wanted);
+    return uses.map((use) => ({ ...use, state: "committed", participants: [engine.services.serviceOf(node)] }));
   }
 
   async find(transaction: TransactionId): Promise<FoundTransaction | null> {

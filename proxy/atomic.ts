@@ -6,15 +6,17 @@ import {
   failureOfError,
   failureOfOutcome,
   Gate,
-  rollsBackUnderKey,
   KEY_HEADER,
+  keyIn,
   refusal,
   responseTo,
+  rollsBackUnderKey,
+  withTransaction,
   type RequestFailure,
   type WholeResponse,
 } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { RERUNS, type RerunRules } from "../runtime/values/index.ts";
+import { ORIGIN, originOf, RERUNS, type RequestOrigin, type RerunRules } from "../runtime/values/index.ts";
 import { headerOf } from "./headers.ts";
 import { isFailure, type HeldRequest } from "./held.ts";
 import { KeyedRequests, ownerOf, type OwnedRound, type RoundOutcome, type StoredAtProxy } from "./keys.ts";
@@ -30,11 +32,14 @@ export interface RequestPorts {
   readonly client: ProxyClient;
   readonly runs: Runs;
   /** Logs why a request has not committed. */
-  readonly noteFailure: (held: HeldRequest, failure: LoggedFailure) => void;
+  readonly noteFailure: (held: HeldRequest, failure: LoggedFailure, transaction?: string) => void;
 }
 
 interface AtomicRequest extends HeldRequest {
   readonly budget: CallBudget;
+  readonly origin: RequestOrigin;
+  /** The one whose outcome the client is told; empty: none has begun. */
+  transaction: string;
   /** Calls the listener if the client disconnects. @returns what removes the listener */
   readonly onGone: (listener: (reason: unknown) => void) => () => void;
 }
@@ -59,13 +64,25 @@ export class AtomicRequests {
     const header = headerOf(request, KEY_HEADER);
     const deadlineMs = performance.now() + this.options.timeoutMs;
     const budget = { step: 0, deadlineMs, trace, isKeyed: header !== undefined, accepted: [] };
-    const atomic: AtomicRequest = { ...held, budget, onGone: (listener) => onClose(held, listener) };
+    const origin = originOf(`${request.method} ${request.url}`, keyIn(header ?? "") ?? "", trace?.traceparent);
+    const atomic: AtomicRequest = {
+      ...held,
+      budget,
+      origin,
+      transaction: "",
+      onGone: (listener) => onClose(held, listener),
+    };
+    const response = await this.answerWith(atomic, header);
+    return withTransaction(response, atomic.transaction);
+  }
+
+  private async answerWith(atomic: AtomicRequest, header: string | undefined): Promise<WholeResponse> {
     try {
       if (header === undefined) return ((await this.runInTurn(atomic, null)) as { answer: WholeResponse }).answer;
-      const owner = ownerOf(request, this.options);
+      const owner = ownerOf(atomic.request, this.options);
       if (owner.credential === "") return this.refuseUnknownUser(atomic);
       const { client, participant } = this.ports;
-      return await this.keyed.answer(held, header, owner, {
+      return await this.keyed.answer(atomic, header, owner, {
         lookUp: async (key) =>
           (await client.valueOfKey(key, participant, timeoutOf(atomic))) as StoredAtProxy | undefined,
         run: (round, first) => this.runInTurn(atomic, round, first),
@@ -126,6 +143,7 @@ export class AtomicRequests {
     const attempt = async (transaction: Transaction): Promise<StoredAtProxy | null> => {
       const earlier = runs.at(-1);
       const run = new Run(transaction, atomic.budget, true);
+      atomic.transaction = transaction.id;
       if (runs.push(run) > 1) counts.reruns += 1;
       await earlier?.settle("discarded");
       const deliver = (): Promise<StoredAtProxy | null> => this.deliver(run, atomic, round);
@@ -139,13 +157,14 @@ export class AtomicRequests {
       isWanted: () => runs.at(-1)?.ledger.wantsRerun(runs.at(-1)?.answer?.failure) === true,
       obstacle: () => Promise.all(runs.at(-1)?.calls ?? []).then(() => runs.at(-1)?.ledger.once ?? null),
     };
-    const rerun = { [RERUNS]: rules };
+    const hidden = { [RERUNS]: rules, [ORIGIN]: atomic.origin };
     const outcome = await client.transact(attempt, {
-      ...rerun,
+      ...hidden,
       ...timeoutOf(atomic),
       tickets: [participant],
       ...(round !== null && { key: round.key, keyAt: participant }),
     });
+    atomic.transaction = outcome.transaction ?? atomic.transaction;
     counts.outcomes[outcome.kind === "forgotten" ? "unknown" : outcome.kind] += 1;
     const last = runs.find((run) => run.transaction.id === outcome.transaction);
     if (outcome.kind !== "committed") {
@@ -172,7 +191,7 @@ export class AtomicRequests {
   private refuse(atomic: AtomicRequest, failure: RequestFailure, aborted: Run | null): WholeResponse {
     const own = failure.status === 500 && aborted?.answer && isFailure(aborted.answer) ? aborted.answer : null;
     // A 4xx or a rollback is an application's ordinary way to refuse a request.
-    if (!own || own.status >= 500 || aborted?.failure) this.ports.noteFailure(atomic, failure);
+    if (!own || own.status >= 500 || aborted?.failure) this.ports.noteFailure(atomic, failure, atomic.transaction);
     return own ?? (aborted?.unanswered ? responseWithout(aborted.unanswered) : responseTo(failure));
   }
 }

@@ -91,7 +91,7 @@ export class ApplicationProxy {
     this.routes = new AtomicRoutes(options.atomic, options.exceptions);
     this.bodies = new HeldBodies(options);
     const runs = new Runs(this.application, participant, client, options);
-    this.ports = { participant, client, runs, noteFailure: (held, failure) => this.noteFailure(held.request, failure) };
+    this.ports = { participant, client, runs, noteFailure: (held, ...rest) => this.noteFailure(held.request, ...rest) };
     this.atomic = new AtomicRequests(options, this.ports);
     this.front = this.serverFor((request, response) => this.serve(request, response));
     this.front.on("upgrade", (request, socket, head) => this.upgrade(request, socket, head));
@@ -235,14 +235,17 @@ export class ApplicationProxy {
     this.application.tunnel(request, headersForApplication(request, NO_TRANSACTION), socket, head);
   }
 
-  private noteFailure(request: IncomingMessage, { reason, detail }: LoggedFailure): void {
+  private noteFailure(request: IncomingMessage, { reason, detail }: LoggedFailure, transaction = ""): void {
     const second = Math.floor(performance.now() / 1_000);
     if (this.logged.second !== second) this.logged = { second, counts: new Map() };
     const count = this.logged.counts.get(reason) ?? 0;
     this.logged.counts.set(reason, count + 1);
     const path = request.url?.replace(/\?.*/s, "");
     if (count < LOGGED_PER_SECOND)
-      this.host.log.warn({ reason }, withoutTickets(`${request.method} ${path} has failed: ${detail}`));
+      this.host.log.warn(
+        { reason, ...(transaction && { transaction }) },
+        withoutTickets(`${request.method} ${path} has failed: ${detail}`),
+      );
   }
 }
 

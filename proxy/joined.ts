@@ -4,7 +4,14 @@
  */
 
 import { TransactionAborted, type JoinedTransaction } from "../client/index.ts";
-import { BAD_TICKET, failureOfError, isUnknownTicket, responseTo, type WholeResponse } from "../orm/request-rules.ts";
+import {
+  BAD_TICKET,
+  failureOfError,
+  isUnknownTicket,
+  responseTo,
+  withTransaction,
+  type WholeResponse,
+} from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import {
   ACCEPT_HEADER,
@@ -44,13 +51,13 @@ export async function answerJoined(
   };
   try {
     const answer = await client.join(ticket, work);
-    return withHeader(withHeader(answer, ROLLBACK_HEADER, answer.rollback), ONCE_HEADER, begun[0]?.ledger.once);
+    return withFactsOf(begun[0], withHeader(answer, ROLLBACK_HEADER, answer.rollback));
   } catch (thrown) {
     const [run] = begun;
     const failure = failureOfError(thrown);
     const isAborted = thrown instanceof TransactionAborted;
     const detail = isAborted ? thrown.outcome.detail : failure.detail;
-    if (failure.reason !== "CONFLICT") noteFailure(held, { ...failure, detail });
+    if (failure.reason !== "CONFLICT") noteFailure(held, { ...failure, detail }, run?.transaction.id);
     if (run === undefined && isUnknownTicket(failure.reason)) return REFUSED;
     const own = run?.answer && isFailure(run.answer) ? run.answer : null;
     // A 503 would tell the caller that a later try may succeed.
@@ -59,8 +66,12 @@ export async function answerJoined(
     // A sender whose ticket was not checked may be a stranger.
     await Promise.all(run?.calls ?? []);
     return withFailure(
-      withHeader(response, ONCE_HEADER, run?.ledger.once),
+      withFactsOf(run, response),
       `${failure.reason} ${run === undefined ? "The ticket could not be checked." : detail}`,
     );
   }
+}
+
+function withFactsOf(run: Run | undefined, response: WholeResponse): WholeResponse {
+  return withTransaction(withHeader(response, ONCE_HEADER, run?.ledger.once), run?.transaction.id ?? "");
 }

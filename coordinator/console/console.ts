@@ -71,17 +71,23 @@ export class ClusterConsole implements ConsoleService {
         "INVALID_REQUEST",
         `"${page}" is not a page token: pass \`next\` of the previous page, or nothing for the first page.`,
       );
-    const { sightings, unanswered } = await this.find(caller, { ...filters, before });
+    const { sightings, unanswered } = await this.search(caller, { ...filters, before });
     return { ...pageOfAll(sightings, before), unanswered: unanswered.filter(({ role }) => role !== "acceptor") };
   }
 
   async transaction(caller: Caller, transaction: string): Promise<TransactionView> {
     checkId(transaction);
-    const { events, ...found } = await this.find(caller, { transaction });
+    const first = await this.find(caller, { transaction });
+    // After a coordinator's restart, only a participant's keys know a commit's key and request.
+    const isRemembered = first.sightings.some(({ startedAtMs, state }) => startedAtMs > 0 || state === "aborted");
+    const { events, ...found } = isRemembered ? first : await this.find(caller, { transaction, readsKeys: true });
     const { sightings, unanswered } = found;
     const coordinator = ownerOf(transaction);
     if (sightings.length === 0 && !unanswered.some(({ node, role }) => node === coordinator || role === "participant"))
-      throw new NemconError("UNKNOWN_TRANSACTION", `No node that answers knows a transaction ${transaction}.`);
+      throw new NemconError(
+        "UNKNOWN_TRANSACTION",
+        `No node that answers knows a transaction ${transaction}. That is no abort: the id may be cut, mistyped, or of another cluster.`,
+      );
     const summary = summaryOf(transaction, sightings);
     const findings = { ...found, summary, asking: this.options.host.address() };
     const { convoy = "", members = [] } = atCoordinator(sightings) ?? {};
@@ -98,6 +104,16 @@ export class ClusterConsole implements ConsoleService {
       diagram: diagramIn(transaction, events),
       unanswered,
     };
+  }
+
+  /** A pasted key may have spaces or a header's quotes around it. The participants read all their keys only for a miss. */
+  private async search(caller: Caller, request: RequestOf<"FindTransactions"> & { key: string }): Promise<Found> {
+    const bare = request.key.trim().replace(/^"(.+)"$/, "$1") || request.key;
+    for (const key of request.key === "" ? [] : new Set([request.key, bare])) {
+      const found = await this.find(caller, { ...request, key });
+      if (found.sightings.length > 0) return found;
+    }
+    return this.find(caller, { ...request, key: bare, readsKeys: bare !== "" });
   }
 
   private async find(caller: Caller, request: RequestOf<"FindTransactions">): Promise<Found> {

@@ -16,6 +16,7 @@ import type { Coordinator } from "../coordinator.ts";
 import { convoyIn } from "../convoys/outcomes.ts";
 import type { DecisionTotals } from "../transactions/decision-counts.ts";
 import { isIn } from "../transactions/pages.ts";
+import { NO_ORIGIN } from "../../runtime/values/index.ts";
 
 /** The totals are noted so often, and so many notes are kept: a minute. */
 const NOTE_MS = 5_000;
@@ -87,7 +88,7 @@ export class CoordinatorDescription implements DescribedRole {
 
   candidates({ key }: FindRequest): TransactionId[] {
     const { recent, queries, engine } = this.coordinator;
-    return key === "" ? [...queries.openIds(), ...engine.outcomes.newest(null)] : recent.withKey(key);
+    return key === "" ? [...queries.openIds(), ...engine.outcomes.newest(null)] : recent.foundBy(key);
   }
 
   listed(transaction: TransactionId, { state }: FindRequest): FoundTransaction | null {
@@ -96,7 +97,7 @@ export class CoordinatorDescription implements DescribedRole {
     // An outcome does not name the participant that voted no.
     const { recent, engine } = this.coordinator;
     const voters = recent.votesOf(transaction).map(({ participant }) => engine.services.serviceOf(participant));
-    return { ...foundOf(status), participants: [...new Set([...status.participants, ...voters])] };
+    return { ...this.foundOf(status), participants: [...new Set([...status.participants, ...voters])] };
   }
 
   async find(transaction: TransactionId): Promise<FoundTransaction | null> {
@@ -108,7 +109,7 @@ export class CoordinatorDescription implements DescribedRole {
     const votes = recent
       .votesOf(convoy ?? transaction)
       .map((vote) => ({ ...vote, participant: engine.services.serviceOf(vote.participant) }));
-    return { ...foundOf(status), convoy: convoy ?? "", members: [...members], votes };
+    return { ...this.foundOf(status), convoy: convoy ?? "", members: [...members], votes };
   }
 
   private async statusOf(transaction: TransactionId): Promise<TransactionStatus | null> {
@@ -128,15 +129,16 @@ export class CoordinatorDescription implements DescribedRole {
       throw thrown;
     }
   }
-}
 
-function foundOf({
-  startedAt,
-  endedAt,
-  participants,
-  settled: _settled,
-  ...status
-}: TransactionStatus): FoundTransaction {
-  const times = { startedAtMs: startedAt?.getTime() ?? 0, endedAtMs: endedAt?.getTime() ?? 0 };
-  return { ...status, ...times, participants: [...participants] };
+  private foundOf({
+    startedAt,
+    endedAt,
+    participants,
+    settled: _settled,
+    ...status
+  }: TransactionStatus): FoundTransaction {
+    const times = { startedAtMs: startedAt?.getTime() ?? 0, endedAtMs: endedAt?.getTime() ?? 0 };
+    const { key, ...origin } = this.coordinator.recent.get(status.transaction)?.origin ?? NO_ORIGIN;
+    return { ...status, ...times, ...origin, ...(key !== "" && { key }), participants: [...participants] };
+  }
 }

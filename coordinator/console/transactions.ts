@@ -27,7 +27,8 @@ export function summaryOf(transaction: string, sightings: readonly Sighting[]): 
   // A coordinator that has lost its journal, too, presumes an abort.
   const orphans = sightings.filter(({ state }) => state === "orphaned");
   const all = [...orphans, ...(own === undefined ? [] : [own]), ...sightings.toSorted((a, b) => rank(a) - rank(b))];
-  const first = (field: "protocol" | "key" | "caller"): string => all.find((each) => each[field] !== "")?.[field] ?? "";
+  const first = (field: "protocol" | "key" | "caller" | "request" | "traceId"): string =>
+    all.find((each) => each[field] !== "")?.[field] ?? "";
   const starts = all.map(({ startedAtMs }) => startedAtMs).filter((ms) => ms > 0);
   const branches = all.flatMap(({ at, participants }) => [
     ...participants,
@@ -44,6 +45,8 @@ export function summaryOf(transaction: string, sightings: readonly Sighting[]): 
     detail: all[0]?.detail ?? "",
     key: first("key"),
     caller: first("caller"),
+    request: first("request"),
+    traceId: first("traceId"),
   };
 }
 

@@ -1,7 +1,7 @@
 /** What callers ask of a coordinator's core. */
 
 import type { AbortReason, NodeId, TransactionId } from "../../protocols/index.ts";
-import type { BranchOperation, TransactionKey } from "../../runtime/values/index.ts";
+import type { BranchOperation, RequestOrigin, TransactionKey } from "../../runtime/values/index.ts";
 import type { TraceContext } from "../../runtime/trace-context/index.ts";
 import type { AnswerWhen, ExecuteRequest } from "../../service/index.ts";
 
@@ -48,6 +48,7 @@ export interface BeginCall {
   readonly spare?: boolean;
   /** The client that keeps it open (client-presence.ts); empty: not known. */
   readonly client?: string;
+  readonly origin?: RequestOrigin | null;
   /** The caller's trace context; absent: none. */
   readonly traceContext?: TraceContext | undefined;
 }

@@ -1,10 +1,11 @@
 /**
- * What a coordinator remembers of open and recent transactions for people: start, caller, key and votes. No protocol needs
+ * What a coordinator remembers of open and recent transactions for people: start, caller, key, origin and votes. No protocol needs
  * these, so they are in memory only. Records are used again, since new ones would all outlive the young generation.
  */
 
 import type { NodeId, TransactionId } from "../../protocols/index.ts";
 import { SequenceMap } from "../../runtime/packing/index.ts";
+import { NO_ORIGIN, traceIdIn, type RequestOrigin } from "../../runtime/values/index.ts";
 
 export interface HeardVote {
   readonly participant: NodeId;
@@ -17,6 +18,7 @@ export interface RecentTransaction {
   readonly startedMs: number;
   readonly caller: string;
   readonly key: string;
+  readonly origin: RequestOrigin;
 }
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
@@ -50,13 +52,14 @@ export class RecentTransactions {
     this.options = options;
   }
 
-  begun(id: TransactionId, caller: string, key: string): void {
+  begun(id: TransactionId, caller: string, key: string, origin = NO_ORIGIN): void {
     if (this.options.capacity === 0) return;
-    const slot = this.freed() ?? { id, startedMs: 0, caller, key, votes: [], voteCount: 0, next: null };
+    const slot = this.freed() ?? { id, startedMs: 0, caller, key, origin, votes: [], voteCount: 0, next: null };
     slot.id = id;
     slot.startedMs = this.options.calendarMs();
     slot.caller = caller;
     slot.key = key;
+    slot.origin = origin;
     slot.voteCount = 0;
     this.slots.set(id, slot);
     this.append(slot);
@@ -84,8 +87,11 @@ export class RecentTransactions {
     return votes.slice(0, voteCount).map((vote) => ({ ...vote }));
   }
 
-  withKey(key: string): TransactionId[] {
-    return [...this.slots.values()].filter((slot) => slot.key === key).map(({ id }) => id);
+  /** @param text a key, as it is stored or as a request's client has sent it, or a trace id */
+  foundBy(text: string): TransactionId[] {
+    const traceId = traceIdIn(text) || text;
+    const fits = ({ key, origin }: Slot): boolean => key === text || origin.key === text || origin.traceId === traceId;
+    return [...this.slots.values()].filter(fits).map(({ id }) => id);
   }
 
   private freed(): Slot | null {

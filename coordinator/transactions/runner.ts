@@ -209,7 +209,7 @@ export class TransactionRunner {
     this.admission.end(transaction);
     if (cause === UNUSED_SPARE) this.options.queries.hide(transaction);
     else if (cause !== READ) this.countAbort({ protocol, branches }, cause);
-    this.options.spans?.decided(transaction, { outcome: "aborted", reason: cause.reason });
+    this.options.spans?.decided(transaction, { outcome: "aborted", ...cause });
     const enlistment = this.enlistments.get(transaction);
     this.enlistments.delete(transaction);
     if (enlistment !== undefined && onOutcome !== null) enlistment.join(onOutcome);

@@ -20,7 +20,7 @@ import {
 } from "../../protocols/index.ts";
 import type { Engine } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
-import { withCaller } from "../../runtime/values/index.ts";
+import { NO_ORIGIN, originOf, withCaller } from "../../runtime/values/index.ts";
 import { traceContextIn, type TraceContext } from "../../runtime/trace-context/index.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { DownNodes } from "../cluster/down-nodes.ts";
@@ -151,7 +151,7 @@ export class Submits {
 
   private offerToConvoy(
     request: Started,
-    { caller = "", key }: SubmitCall & Partial<KeyedCall>,
+    { caller = "", key, traceparent }: SubmitCall & Partial<KeyedCall>,
     onOutcome: OnOutcome,
   ): void {
     const { transaction, protocol, branches, timeoutMs } = request;
@@ -213,7 +213,7 @@ export class Submits {
   ): TransactionId {
     if (chosen !== null) assert(this.ids.use(chosen), "an id begins one transaction");
     const id = chosen ?? this.ids.next(this.protocolSelector.groupNameFor(protocol));
-    this.options.recent.begun(id, caller, key?.key ?? "");
+    this.options.recent.begun(id, caller, key?.key ?? "", traceparent ? originOf("", "", traceparent) : NO_ORIGIN);
     return id;
   }
 

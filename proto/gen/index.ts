@@ -113,6 +113,7 @@ export type * from "./nemcon/v1/ReconfigureRequest.ts";
 export type * from "./nemcon/v1/ReconfigureResponse.ts";
 export type * from "./nemcon/v1/Refusal.ts";
 export type * from "./nemcon/v1/ReplicaState.ts";
+export type * from "./nemcon/v1/RequestOrigin.ts";
 export type * from "./nemcon/v1/ResolveRequest.ts";
 export type * from "./nemcon/v1/ResolveResponse.ts";
 export type * from "./nemcon/v1/RetireRequest.ts";

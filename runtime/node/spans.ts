@@ -4,20 +4,22 @@
  * durable. Machines and engine know nothing of this, and without OpenTelemetry none of it runs.
  */
 
-import type {
-  AbortReason,
-  LogRecord,
-  Message,
-  MessageKind,
-  NodeId,
-  ProtocolName,
-  PublicState,
-  Step,
-  TransactionId,
+import {
+  SPARE_DETAIL,
+  type AbortReason,
+  type LogRecord,
+  type Message,
+  type MessageKind,
+  type NodeId,
+  type ProtocolName,
+  type PublicState,
+  type Step,
+  type TransactionId,
 } from "../../protocols/index.ts";
 import type { Envelope, Network, Observer } from "../engine/index.ts";
 import type { Attributes, Span, Spans } from "../spans/index.ts";
 import type { TraceContext } from "../trace-context/index.ts";
+import { withoutValues } from "../operator/index.ts";
 
 export interface NodeSpansOptions {
   readonly node: NodeId;
@@ -96,14 +98,18 @@ export class NodeSpans {
 
   decided(
     transaction: TransactionId,
-    { outcome, reason }: { readonly outcome: string; readonly reason?: AbortReason },
+    {
+      outcome,
+      reason,
+      detail = "",
+    }: { readonly outcome: string; readonly reason?: AbortReason; readonly detail?: string },
   ): void {
     const followed = this.followed.get(transaction);
     if (followed === undefined) return;
-    this.end(followed, () => true, {
-      "nemcon.outcome": outcome,
-      ...(reason === undefined ? {} : { "nemcon.reason": reason }),
-    });
+    // The repeat of a key, and a spare that nobody has needed, are no failures.
+    const hasFailed = reason !== undefined && reason !== "KEY_USED" && detail !== SPARE_DETAIL;
+    if (hasFailed) for (const { span } of followed.open) span.aborted(reason, withoutValues(detail));
+    this.end(followed, () => true, { "nemcon.outcome": outcome, ...(reason && { "nemcon.reason": reason }) });
     this.followed.delete(transaction);
   }
 

@@ -37,6 +37,8 @@ export interface DescribedRole {
   describe(): proto.DescribeResponse;
   /** All that it knows of one; null: nothing. */
   find(transaction: TransactionId): Promise<FoundTransaction | null>;
+  /** The commits whose keys fit the request, by a reading of all keys. */
+  readKeys?(request: FindRequest): Promise<FoundTransaction[]>;
   /** Those that may fit the request. */
   candidates(request: FindRequest): Iterable<TransactionId>;
   /** One of these, if it fits the request's key and state. */
@@ -72,9 +74,12 @@ export function consoleCalls(asked: AskedNode, described: DescribedNode, role: D
     }),
     FindTransactions: async (request) => {
       const { transaction } = request;
-      if (transaction === "") return { transactions: role === null ? [] : pageAt(role, request).map(shown) };
+      const withKeys = (request.readsKeys && (await role?.readKeys?.(request))) || [];
+      if (transaction === "") return { transactions: role === null ? [] : pageAt(role, request, withKeys).map(shown) };
       const events = (await described.eventsOf(transaction)).map(eventWithoutValues);
-      const found = (await role?.find(transaction)) ?? null;
+      const own = (await role?.find(transaction)) ?? null;
+      const [withKey = null] = withKeys;
+      const found = own === null ? withKey : { ...withKey, ...own };
       if (role === null || found === null) return { events };
       // A member is repaired and forgotten with its convoy.
       const listed = waitingOf(role.operated, (found.state === "heuristic" && found.convoy) || transaction);
@@ -113,17 +118,18 @@ function waitingAt(operated: OperatedNode): proto.DescribeResponse {
   };
 }
 
-function pageAt(role: DescribedRole, request: FindRequest): FoundTransaction[] {
+function pageAt(role: DescribedRole, request: FindRequest, withKeys: readonly FoundTransaction[]): FoundTransaction[] {
   const { participant, coordinator, caller, before } = request;
   const fits = (found: FoundTransaction | null): found is FoundTransaction =>
     found !== null &&
     (caller === "" || found.caller === caller) &&
     (participant === "" || found.participants?.includes(participant) === true);
-  return [...Map.groupBy(new Set(role.candidates(request)), ownerOf)].flatMap(([owner, ids]) => {
+  const byId = new Map(withKeys.map((each) => [each.transaction, each]));
+  return [...Map.groupBy(new Set([...role.candidates(request), ...byId.keys()]), ownerOf)].flatMap(([owner, ids]) => {
     if (coordinator !== "" && owner !== coordinator) return [];
     const last = before.find((id) => ownerOf(id) === owner);
     const newest = (last === undefined ? ids : ids.filter((id) => id < last)).toSorted().toReversed();
-    const found = newest.values().map((id) => role.listed(id, request));
+    const found = newest.values().map((id) => byId.get(id) ?? role.listed(id, request));
     return found
       .filter(fits)
       .take(PAGE_SIZE + 1)

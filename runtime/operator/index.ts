@@ -32,3 +32,4 @@ export {
   type WaitingTransaction,
 } from "./service.ts";
 export { orphanedTransactions } from "./orphans.ts";
+export { withoutValues } from "./values.ts";

@@ -54,6 +54,11 @@ class ApiBackedSpan implements Span {
     this.span.setStatus({ code: this.api.SpanStatusCode.ERROR, message: error.message });
   }
 
+  aborted(reason: string, detail = ""): void {
+    this.span.setAttributes({ "nemcon.reason": reason });
+    this.span.setStatus({ code: this.api.SpanStatusCode.ERROR, message: `${reason} ${detail}`.trimEnd() });
+  }
+
   run<T>(work: () => T): T {
     const { context, trace } = this.api;
     return context.with(trace.setSpan(context.active(), this.span), work);

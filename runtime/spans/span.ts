@@ -13,6 +13,8 @@ export interface Span {
   note(attributes: Attributes): void;
   /** The work failed with this error. */
   failed(thrown: unknown): void;
+  /** Its transaction has aborted. @param detail has no values of rows, since traces go elsewhere */
+  aborted(reason: string, detail?: string): void;
   /** Runs `work` with this span as the active one: spans that it starts are below this one. */
   run<T>(work: () => T): T;
   /** @param atMs when it ended, on the clock of `performance.now()`; absent: now */

@@ -6,6 +6,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { charsetOf, decodeText, WrongEncoding } from "../../runtime/text/index.ts";
 import { traceContextIn } from "../../runtime/trace-context/index.ts";
 import type { Caller } from "../index.ts";
+import { ORIGIN_HEADERS, originOf, type RequestOrigin } from "../../runtime/values/index.ts";
 import type { Problem } from "./problem.ts";
 
 /** How long a request is answered after the time that the transaction itself has, in milliseconds. */
@@ -79,4 +80,9 @@ export function answer(context: Context, { status, headers, body }: Problem): Re
     ...headers,
     "Content-Type": "application/problem+json",
   });
+}
+
+/** The request for which a caller begins a transaction. Its trace id comes with the header traceparent. */
+export function originIn({ req }: Context): RequestOrigin {
+  return originOf(req.header(ORIGIN_HEADERS.request) ?? "", req.header(ORIGIN_HEADERS.key));
 }

@@ -4,7 +4,7 @@ import { Hono } from "hono";
 import { NemconError, type Reason } from "../../runtime/errors/index.ts";
 import { readRunBegin, readRunReport, readRunTicket } from "../document/index.ts";
 import { Runs, type TransactionService } from "../index.ts";
-import { answer, bodyOf, callerOf } from "./exchange.ts";
+import { answer, bodyOf, callerOf, originIn } from "./exchange.ts";
 import { problemOf } from "./problem.ts";
 
 const BODY = "the body";
@@ -21,7 +21,7 @@ export function runRoutes(service: TransactionService): Hono {
     return answer(context, { ...problem, body: { ...problem.body, retryable } });
   });
   routes.post("/", async (context) => {
-    const request = readRunBegin(await bodyOf(context), BODY);
+    const request = { ...readRunBegin(await bodyOf(context), BODY), origin: originIn(context) };
     return context.json(await runs.begin(callerOf(context, request.leftMs), request));
   });
   routes.post("/ticket", async (context) => {

@@ -18,7 +18,7 @@ import {
   type TransactionService,
   withKeyHome,
 } from "../index.ts";
-import { answer, bodyOf, callerOf, checkAgain, textOf, wholeOf } from "./exchange.ts";
+import { answer, bodyOf, callerOf, checkAgain, originIn, textOf, wholeOf } from "./exchange.ts";
 import { keyProblem, problemOf } from "./problem.ts";
 
 const BODY = "the body";
@@ -49,7 +49,7 @@ export function transactionRoutes(service: TransactionService): Hono {
   for (const path of ["/begin", "/join", "/leave"]) routes.get(path, (context) => context.notFound());
   routes.post("/begin", async (context) => {
     const body = readBegin(await textOf(context), BODY);
-    const request = { since: 0, ...body, key: keyOf(context, body.key ?? ""), client: "" };
+    const request = { since: 0, ...body, key: keyOf(context, body.key ?? ""), client: "", origin: originIn(context) };
     const { transaction, protocol, idleTimeoutMs, began, used, tickets } = await service.begin(
       callerOf(context),
       request,

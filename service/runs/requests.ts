@@ -1,6 +1,7 @@
 /** What a package and nemcon tell each other about a run (docs/internals/packages.md#beginning-a-transaction). */
 
 import type { PastRuns } from "../reruns.ts";
+import type { RequestOrigin } from "../../runtime/values/index.ts";
 
 /** Where a call goes. */
 export interface CallTarget {
@@ -33,6 +34,7 @@ export interface RunBegin {
   /** Empty: `participant`. */
   readonly keyAt: string;
   readonly protocol: string;
+  readonly origin?: RequestOrigin;
   /** The calls that it expects. */
   readonly calls: readonly CallTarget[];
   readonly past: PastRuns | null;

@@ -43,6 +43,7 @@ export class Runs {
       initiator: "",
       client: "",
       since: past.since,
+      origin: request.origin ?? null,
       key,
       keyAt: request.keyAt || (key === "" ? "" : participant),
       tickets: [...own, ...calls.map((call) => call.participant)],

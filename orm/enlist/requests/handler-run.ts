@@ -12,29 +12,44 @@ import { rollsBackUnderKey } from "./keys/rounds.ts";
 import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
 import { holdShutdown } from "../core/waiting-work.ts";
 import { transact } from "../transactions/transact.ts";
-import type { WholeResponse } from "./keys/stored-response.ts";
+import { ORIGIN, originOf, type RequestOrigin } from "../../../runtime/values/index.ts";
+import { withTransaction, type WholeResponse } from "./keys/stored-response.ts";
 import { failureOfError, failureOfOutcome, responseTo, type RequestFailure } from "./own-answers.ts";
+import type { RequestContent } from "./keys/request.ts";
 
 /** Runs the application, and holds its response. */
 export type RequestHandler = (scope: TransactionScope) => Promise<HandlerResponse>;
 
+interface Exchange extends Pick<RequestContent, "method" | "target"> {
+  readonly traceparent: string;
+  readonly handle: RequestHandler;
+}
+
+export function originOfExchange({ method, target, traceparent }: Exchange, key = ""): RequestOrigin {
+  return originOf(`${method} ${target}`, key, traceparent);
+}
+
 /** Never rejects. @returns `held`: the application's own response is true */
-export async function answerAtomically(pool: EnlistedPool, handle: RequestHandler): Promise<WholeResponse | "held"> {
-  const run = new HandlerRun(pool, handle, pool.options.atomicRequests ?? {});
+export async function answerAtomically(pool: EnlistedPool, exchange: Exchange): Promise<WholeResponse | "held"> {
+  const run = new HandlerRun(pool, exchange.handle, pool.options.atomicRequests ?? {}, originOfExchange(exchange));
   const answer = await withoutContext(() => run.commit(null, () => null));
   assert(answer === "held" || "status" in answer, "only a key has an earlier value");
-  return answer;
+  return answer === "held" ? answer : withTransaction(answer, run.transaction);
 }
 
 export class HandlerRun {
   /** null: the handler has not begun. */
   scope: TransactionScope | null = null;
+  /** The one whose outcome the client is told; empty: none has begun. */
+  transaction = "";
+  private readonly origin: RequestOrigin;
   private readonly pool: EnlistedPool;
   private readonly handle: RequestHandler;
   private readonly options: RequestTransactionOptions;
   private verdict: ResponseVerdict | null = null;
 
-  constructor(pool: EnlistedPool, handle: RequestHandler, options: RequestTransactionOptions) {
+  constructor(pool: EnlistedPool, handle: RequestHandler, options: RequestTransactionOptions, origin: RequestOrigin) {
+    this.origin = origin;
     this.pool = pool;
     this.handle = handle;
     this.options = options;
@@ -48,6 +63,7 @@ export class HandlerRun {
     const { timeoutMs, shared } = this.options;
     const options = {
       attempts: 1,
+      [ORIGIN]: this.origin,
       ...(key !== null && { key, keyAt: this.pool.options.participant ?? "" }),
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...(shared !== undefined && { shared }),
@@ -59,13 +75,14 @@ export class HandlerRun {
     let hadConflict = false;
     try {
       const outcome = await transact(this.pool, async () => valueOf(await this.work(key !== null)), options);
+      this.transaction = outcome.transaction ?? this.transaction;
       if (outcome.kind === "committed") return outcome.transaction === this.scope?.transactionId ? "held" : outcome;
       hadConflict = outcome.kind === "aborted" && outcome.reason === "CONFLICT";
       if (outcome.kind === "aborted" && this.hasRolledItselfBack) return "held";
-      return failed(failureOfOutcome(outcome, key !== null, this.scope?.once ?? null));
+      return failed(failureOfOutcome(outcome, key !== null, this.scope?.once ?? null), this.transaction);
     } catch (thrown) {
       hadConflict = causeOf(thrown)[0] === "CONFLICT";
-      return this.hasRolledItselfBack ? "held" : responseForError(thrown);
+      return this.hasRolledItselfBack ? "held" : failed(failureOfError(thrown), this.transaction);
     } finally {
       singleRuns?.leave(this, hadConflict);
       endHold?.();
@@ -81,6 +98,7 @@ export class HandlerRun {
     const scope = currentScope();
     assert(scope !== undefined, "transact runs its work in a scope");
     this.scope = scope;
+    this.transaction = scope.transactionId;
     this.verdict = new ResponseVerdict(scope);
     const response = await this.handle(scope);
     const serverError = this.verdict.note(response, response.isException);
@@ -91,12 +109,16 @@ export class HandlerRun {
 }
 
 export function responseForError(thrown: unknown): WholeResponse {
-  return failed(failureOfError(thrown));
+  return failed(failureOfError(thrown), "");
 }
 
-function failed(failure: RequestFailure): WholeResponse {
+function failed(failure: RequestFailure, transaction: string): WholeResponse {
   const { reason, detail } = failure;
   if (reason !== "CONFLICT" && reason !== "KEY_IN_PROGRESS")
-    warnOnce("NEMCON_ROLLED_BACK", `A request's own transaction has failed: ${detail}`, reason);
+    warnOnce(
+      "NEMCON_ROLLED_BACK",
+      `A request's own transaction ${transaction && `${transaction} `}has failed: ${detail}`,
+      reason,
+    );
   return responseTo(failure);
 }

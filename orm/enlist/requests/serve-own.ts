@@ -5,10 +5,11 @@ import { Socket } from "node:net";
 
 import { propertyOf } from "../../properties.ts";
 import { watchExceptions } from "../../packages/frameworks.ts";
-import { bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
+import { addHeaders, bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
 import { callerGone } from "../core/failure-response.ts";
 import { HeldResponse, TOO_LONG, type HandlerResponse, type HeaderList } from "./held-response.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";
+import { TRANSACTION_HEADER } from "../../../runtime/values/index.ts";
 import type { KeyedAnswer, KeyedExchange } from "./keys/answer-once.ts";
 import { peekFetchBody, peekNodeBody } from "./keys/body.ts";
 import { KEY_HEADER } from "./keys/request.ts";
@@ -38,6 +39,7 @@ export async function serveOwnNode(
   const answer = await answerOf({
     subject,
     header: String(request.headers[KEY_HEADER]),
+    traceparent: String(request.headers["traceparent"] ?? ""),
     method: request.method ?? "",
     target: request.originalUrl ?? request.url ?? "",
     contentType: request.headers["content-type"] ?? "",
@@ -46,6 +48,7 @@ export async function serveOwnNode(
       new Promise((resolve, reject) => {
         if (isGone(exchange)) throw callerGone();
         hideDisconnect(request, response);
+        response.setHeader(TRANSACTION_HEADER, scope.transactionId);
         run.held = hold(scope, exchange, (ended) => resolve(withoutHeaders(ended, earlierHeaders)), reject);
         void runHandler(scope, next);
       }),
@@ -133,6 +136,7 @@ export async function serveOwnFetch(
   const answer = await answerOf({
     subject: context,
     header: request.headers.get(KEY_HEADER) ?? "",
+    traceparent: request.headers.get("traceparent") ?? "",
     method: request.method,
     target: pathname + search,
     contentType: request.headers.get("content-type") ?? "",
@@ -144,6 +148,7 @@ export async function serveOwnFetch(
       scopes.set(context, scope);
       // A later response would replace the middleware's, so the handler is awaited even after a failure.
       await next();
+      addHeaders(context, { [TRANSACTION_HEADER]: scope.transactionId });
       return wholeResponse(context);
     },
   });

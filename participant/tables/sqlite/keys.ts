@@ -3,6 +3,7 @@
 import type Database from "better-sqlite3";
 import { timeOfKey } from "../../../runtime/values/index.ts";
 import type { KeyOf, ValuesOf } from "../index.ts";
+import { searchKeys, type KeyUse } from "./key-search.ts";
 
 /** What a key takes besides its texts and bytes. */
 const KEY_BYTES = 64;
@@ -82,6 +83,10 @@ export class SqliteKeys {
         SELECT (SELECT min(caller) FROM main.nemcon_keys WHERE caller > name) FROM callers WHERE name IS NOT NULL)
       SELECT caller, "transaction" FROM callers CROSS JOIN main.nemcon_keys ON caller = name AND key = ?`;
     return this.database.prepare<[string], { caller: string; transaction: string }>(sql).all(key);
+  }
+
+  search(by: "key" | "transaction", wanted: string): Promise<KeyUse[]> {
+    return searchKeys(this.database, by, wanted);
   }
 
   /** Inside the journal's transaction. */

@@ -26,7 +26,7 @@ test("a participant's vote counts although it also voted in the record's earlier
 test("only the two oldest are looked at for a free record, and the next search goes on behind them", () => {
   const recent = recentOf(3, [idOf(1), idOf(2)]);
   for (const number of [1, 2, 3, 4]) recent.begun(idOf(number), "", "k");
-  expect(recent.withKey("k").toSorted()).toEqual([1, 2, 3, 4].map(idOf));
+  expect(recent.foundBy("k").toSorted()).toEqual([1, 2, 3, 4].map(idOf));
   recent.begun(idOf(5), "", "k");
-  expect(recent.withKey("k").toSorted()).toEqual([1, 2, 4, 5].map(idOf));
+  expect(recent.foundBy("k").toSorted()).toEqual([1, 2, 4, 5].map(idOf));
 });

@@ -11,7 +11,7 @@ test("the oldest finished transactions give way, and an open one stays until it 
   for (let at = 0; at <= 10; at += 1) recent.begun(idOf(at), "shop", `key-${at}`);
   expect(known(10)).toEqual([1, 9, 10]);
   expect(recent.get(idOf(1))).toMatchObject({ startedMs: 7, caller: "shop", key: "key-1" });
-  expect([recent.withKey("key-1"), recent.withKey("key-2")]).toEqual([[idOf(1)], []]);
+  expect([recent.foundBy("key-1"), recent.foundBy("key-2")]).toEqual([[idOf(1)], []]);
   open.clear();
   for (let at = 11; at <= 13; at += 1) recent.begun(idOf(at), "", "");
   expect(known(13)).toEqual([11, 12, 13]);
@@ -20,7 +20,7 @@ test("the oldest finished transactions give way, and an open one stays until it 
 test("more open transactions than its capacity are all remembered", () => {
   const recent = new RecentTransactions({ capacity: 1, calendarMs: () => 0, hasToStay: () => true });
   for (let at = 0; at < 5; at += 1) recent.begun(idOf(at), "", "same");
-  expect(recent.withKey("same")).toHaveLength(5);
+  expect(recent.foundBy("same")).toHaveLength(5);
 });
 
 test("a participant's first vote counts, and a record that is used again has none", () => {

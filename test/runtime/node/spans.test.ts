@@ -25,6 +25,7 @@ function participant() {
         isRecorded: true,
         note: () => undefined,
         failed: () => undefined,
+        aborted: () => undefined,
         run: (work) => work(),
         end: () => ended.push(...open.splice(open.indexOf(name), 1)),
       };

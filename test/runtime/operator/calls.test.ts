@@ -40,6 +40,6 @@ test.each(["detail", "report", "heuristic"])("a traced message leaves the node w
     traced,
     null,
   );
-  const filters = { key: "", state: "", participant: "", coordinator: "", caller: "", before: [] };
+  const filters = { key: "", state: "", participant: "", coordinator: "", caller: "", before: [], readsKeys: false };
   expect(await FindTransactions?.({ transaction: "c.0001.00000001", ...filters }, "")).toEqual({ events: [line("…")] });
 });

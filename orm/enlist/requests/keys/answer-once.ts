@@ -4,14 +4,16 @@ import { withoutContext, unjoined } from "../../core/context.ts";
 import { invalid, type IdempotencyOptions } from "../../options.ts";
 import type { EnlistedPool } from "../../core/scope-ports.ts";
 import type { PeekedBody } from "./body.ts";
-import { HandlerRun, responseForError, type RequestHandler } from "../handler-run.ts";
-import type { RequestContent } from "./request.ts";
+import { HandlerRun, originOfExchange, responseForError, type RequestHandler } from "../handler-run.ts";
+import { keyIn, type RequestContent } from "./request.ts";
 import { KeyRounds, type KeyRound, type EarlierResponse } from "./rounds.ts";
-import { refusal, type WholeResponse } from "./stored-response.ts";
+import { refusal, withTransaction, type WholeResponse } from "./stored-response.ts";
 
 /** A request of any framework. */
 export interface KeyedExchange extends RequestContent {
   readonly header: string;
+  /** Empty: the request has none. */
+  readonly traceparent: string;
   /** What the framework has passed to the middleware, for the option `user`. */
   readonly subject: object;
   peekBody(maxBytes: number): Promise<PeekedBody>;
@@ -45,12 +47,24 @@ export class KeyedRequests {
     if (user === false) return "exempt";
     // All objects would have the same text, and so share their responses.
     if (typeof user !== "string") throw invalid("The function idempotency.user must return a string.");
-    return this.rounds.answer({
+    const origin = originOfExchange(exchange, keyIn(exchange.header) ?? "");
+    const runs: HandlerRun[] = [];
+    const answer = await this.rounds.answer({
       ...exchange,
       user,
       readBody: () => this.readBody(exchange),
-      run: (round) => this.run(exchange, round),
+      run: (round) => {
+        const run = new HandlerRun(
+          this.pool,
+          (scope) => round.whileRunning(() => exchange.handle(scope)),
+          this.options,
+          origin,
+        );
+        runs.push(run);
+        return this.run(run, round);
+      },
     });
+    return typeof answer === "string" ? answer : withTransaction(answer, runs.at(-1)?.transaction ?? "");
   }
 
   private async readBody(exchange: KeyedExchange): Promise<Buffer | WholeResponse> {
@@ -63,11 +77,7 @@ export class KeyedRequests {
     return body;
   }
 
-  private async run(
-    exchange: KeyedExchange,
-    round: KeyRound,
-  ): Promise<{ readonly answer: KeyedAnswer } | EarlierResponse> {
-    const run = new HandlerRun(this.pool, (scope) => round.whileRunning(() => exchange.handle(scope)), this.options);
+  private async run(run: HandlerRun, round: KeyRound): Promise<{ readonly answer: KeyedAnswer } | EarlierResponse> {
     const outcome = await run.commit(round.key, round.valueOf);
     if (outcome === "held" || "status" in outcome) return { answer: outcome };
     // A run that has lost its key to another request has read the body already, so only its client can repeat it.

@@ -7,12 +7,14 @@
  */
 
 import { IN_PROGRESS } from "../own-answers.ts";
+import { originOf } from "../../../../runtime/values/index.ts";
 import { fingerprintOf, keyIn, storedKeyOf, type RequestContent } from "./request.ts";
 import {
   refusal,
   replayOf,
   toStored,
   type ResponseToStore,
+  type StoredOrigin,
   type StoredResponse,
   type WholeResponse,
 } from "./stored-response.ts";
@@ -74,8 +76,9 @@ export class KeyRounds {
     const storedKey = storedKeyOf(key, request.user);
     if (this.running.has(storedKey)) return IN_PROGRESS;
     const fingerprint = fingerprintOf(request, body);
+    const origin = { key, request: originOf(`${request.method} ${request.target}`).request };
     for (let round = 0; ; round += 1) {
-      const outcome = await request.run(this.roundOf(storedKey, fingerprint, round));
+      const outcome = await request.run(this.roundOf(storedKey, fingerprint, round, origin));
       if ("answer" in outcome) return outcome.answer;
       const replay = replayOf(outcome.stored, fingerprint);
       if (replay !== null) return replay;
@@ -83,7 +86,7 @@ export class KeyRounds {
     }
   }
 
-  private roundOf(storedKey: string, fingerprint: string, round: number): KeyRound {
+  private roundOf(storedKey: string, fingerprint: string, round: number, origin: StoredOrigin): KeyRound {
     return {
       key: `${storedKey}:${round}`,
       request: fingerprint,
@@ -94,7 +97,7 @@ export class KeyRounds {
       valueOf: (response) =>
         round < LAST_ROUND && isFailedLogin(response.status)
           ? { version: 1, kind: "refused" }
-          : toStored(fingerprint, response),
+          : toStored(fingerprint, response, origin),
     };
   }
 }

@@ -2,7 +2,7 @@
 
 import { deflateSync, inflateSync } from "node:zlib";
 
-import { limits } from "../../../../runtime/values/index.ts";
+import { limits, TRANSACTION_HEADER, type RequestOrigin } from "../../../../runtime/values/index.ts";
 import { propertyOf } from "../../../properties.ts";
 import { warnOnce } from "../../../warnings.ts";
 import type { HandlerResponse, HeaderList } from "../held-response.ts";
@@ -14,8 +14,11 @@ export interface WholeResponse {
   readonly body: Buffer;
 }
 
+/** Only the console reads it, so a release that does not know it takes the value all the same. */
+export type StoredOrigin = Pick<RequestOrigin, "key" | "request">;
+
 /** The Python package has the same format. `request` is the fingerprint, and `body` is deflated and in base64. */
-export type StoredResponse = { readonly version: 1 } & (
+export type StoredResponse = { readonly version: 1; readonly origin?: StoredOrigin } & (
   | {
       readonly kind: "response";
       readonly request: string;
@@ -42,14 +45,14 @@ const NOT_STORED =
 
 export type ResponseToStore = Pick<HandlerResponse, "status" | "headers" | "bytes">;
 
-export function toStored(request: string, response: ResponseToStore): StoredResponse {
+export function toStored(request: string, response: ResponseToStore, origin: StoredOrigin): StoredResponse {
   const { status } = response;
   const headers = response.headers().filter(([name]) => !UNSTORED.has(name));
   const body = deflateSync(response.bytes()).toString("base64");
-  const stored = { version: 1, kind: "response", request, status, headers, body } as const;
+  const stored = { version: 1, kind: "response", origin, request, status, headers, body } as const;
   if (JSON.stringify(stored).length <= limits.keyValueLength) return stored;
   warnOnce("NEMCON_RESPONSE_NOT_STORED", NOT_STORED);
-  return { version: 1, kind: "too-large", request, status };
+  return { version: 1, kind: "too-large", origin, request, status };
 }
 
 /** @returns null: the earlier request was refused, and this one may run @throws NemconError for an unknown format */
@@ -69,4 +72,11 @@ export function replayOf(stored: StoredResponse, request: string): WholeResponse
 export function refusal(status: number, reason: string, message: string, headers: HeaderList = []): WholeResponse {
   const body = Buffer.from(JSON.stringify({ reason, message }));
   return { status, headers: [["content-type", "application/json"], ...headers], body };
+}
+
+/** @param transaction empty: none has begun */
+export function withTransaction(response: WholeResponse, transaction: string): WholeResponse {
+  if (transaction === "") return response;
+  const name = TRANSACTION_HEADER.toLowerCase();
+  return { ...response, headers: [...response.headers.filter(([each]) => each !== name), [name, transaction]] };
 }

@@ -10,6 +10,7 @@ export interface FindTransactionsRequest {
   'coordinator'?: (string);
   'caller'?: (string);
   'before'?: (string)[];
+  'readsKeys'?: (boolean);
 }
 
 export interface FindTransactionsRequest__Output {
@@ -20,4 +21,5 @@ export interface FindTransactionsRequest__Output {
   'coordinator': (string);
   'caller': (string);
   'before': (string)[];
+  'readsKeys': (boolean);
 }

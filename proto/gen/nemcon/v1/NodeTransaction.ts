@@ -28,6 +28,8 @@ export interface NodeTransaction {
   'isConvoy'?: (boolean);
   'wasCommitted'?: (boolean);
   'hasOutlivedCoordinator'?: (boolean);
+  'request'?: (string);
+  'traceId'?: (string);
 }
 
 export interface NodeTransaction__Output {
@@ -54,4 +56,6 @@ export interface NodeTransaction__Output {
   'isConvoy': (boolean);
   'wasCommitted': (boolean);
   'hasOutlivedCoordinator': (boolean);
+  'request': (string);
+  'traceId': (string);
 }

@@ -15,11 +15,11 @@ const TABS = [
   ["#/messages", "Messages and locks"],
 ] as const;
 
-function viewOf(hash: string): { readonly tab: (typeof TABS)[number]; readonly view: ComponentChild } {
+function viewOf(hash: string, round: number): { readonly tab: (typeof TABS)[number]; readonly view: ComponentChild } {
   const [, name = "", id = "", search = ""] = /^#\/([^/?]*)\/?([^?]*)(.*)$/s.exec(hash) ?? [];
   const query = Object.fromEntries(new URLSearchParams(search));
   // The key makes each address a new view, with nothing left of the one before.
-  const key = hash;
+  const key = `${round} ${hash}`;
   if (name === "transactions")
     return { tab: TABS[1], view: id === "" ? h(TransactionList, { key, query }) : h(TransactionPage, { key, id }) };
   if (name === "messages") return { tab: TABS[2], view: h(Messages, {}) };
@@ -27,18 +27,22 @@ function viewOf(hash: string): { readonly tab: (typeof TABS)[number]; readonly v
   return { tab: TABS[0], view: h(Overview, {}) };
 }
 
-function search(event: SubmitEvent): void {
+/** A search that is sent again gets a fresh answer, although the address stays. */
+function search(event: SubmitEvent, onSame: () => void): void {
   event.preventDefault();
   const text = new FormData(event.currentTarget as HTMLFormElement).get("search") as string;
+  const before = location.hash;
   location.hash = TRANSACTION.test(text.trim())
     ? `#/transactions/${text.trim()}`
     : withQuery("#/transactions", { key: text, found: "1" });
+  if (location.hash === before) onSame();
 }
 
 function Console(): ComponentChild {
   const [hash, setHash] = useState(location.hash);
+  const [round, setRound] = useState(0);
   const isFirst = useRef(true);
-  const { tab, view } = viewOf(hash);
+  const { tab, view } = viewOf(hash, round);
   useEffect(() => window.addEventListener("hashchange", () => setHash(location.hash)), []);
   useEffect(() => {
     document.title = `${tab[1]} · nemcon`;
@@ -59,13 +63,13 @@ function Console(): ComponentChild {
       ),
       h(
         "form",
-        { role: "search", onSubmit: search },
+        { role: "search", onSubmit: (event: SubmitEvent) => search(event, () => setRound(round + 1)) },
         h("input", {
           name: "search",
           type: "search",
           required: true,
-          placeholder: "transaction id or key",
-          "aria-label": "Transaction id or idempotency key",
+          placeholder: "id, key or trace id",
+          "aria-label": "Transaction id, idempotency key or trace id",
         }),
         h("button", {}, "Find"),
       ),

@@ -46,7 +46,21 @@ export function TransactionPage({ id }: { readonly id: string }): ComponentChild
 }
 
 function facts(view: TransactionView): ComponentChild {
-  const { state, protocol, coordinator, caller, key, startedAt, endedAt, reason, detail, convoy, members } = view;
+  const {
+    state,
+    protocol,
+    coordinator,
+    caller,
+    key,
+    request,
+    traceId,
+    startedAt,
+    endedAt,
+    reason,
+    detail,
+    convoy,
+    members,
+  } = view;
   const tookMs =
     startedAt === null
       ? null
@@ -56,7 +70,9 @@ function facts(view: TransactionView): ComponentChild {
     ["protocol", protocol],
     ["coordinator", coordinator],
     ["caller", caller],
+    ["request", request],
     ["idempotency key", key],
+    ["trace id", traceId],
     ["started", timeText(startedAt)],
     ["ended", timeText(endedAt)],
     [endedAt === null ? "age" : "took", tookMs === null ? "" : durationText(tookMs)],

@@ -119,6 +119,8 @@ const listed = z.object({
   detail: text,
   key: text,
   caller: text,
+  request: text.describe("The method and the path of the request that has begun it. Empty: not known."),
+  traceId: text,
 });
 
 const branch = z.object({
