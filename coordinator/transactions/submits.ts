@@ -151,7 +151,7 @@ export class Submits {
 
   private offerToConvoy(
     request: Started,
-    { caller = "", key, traceparent }: SubmitCall & Partial<KeyedCall>,
+    { caller = "", key }: SubmitCall & Partial<KeyedCall>,
     onOutcome: OnOutcome,
   ): void {
     const { transaction, protocol, branches, timeoutMs } = request;
@@ -208,7 +208,7 @@ export class Submits {
 
   /** The id of a new transaction: the one that its client chose, or a new one. */
   private idFor(
-    { id: chosen, caller = "", key }: SubmitCall & Partial<KeyedCall>,
+    { id: chosen, caller = "", key, traceparent }: SubmitCall & Partial<KeyedCall>,
     protocol: ProtocolName,
   ): TransactionId {
     if (chosen !== null) assert(this.ids.use(chosen), "an id begins one transaction");
