@@ -11,6 +11,8 @@ const ANSWER_MS = 10_000;
 export async function branchesAndLocks(
   called: Called,
   participant: string,
+  wanted: Pick<proto.ListBranchesRequest, "asksDatabase" | "transaction"> = {},
+  answerMs = ANSWER_MS,
 ): Promise<Pick<proto.ListBranchesResponse__Output, "branches" | "leases">> {
   hostOf(called.address);
   const stub = new ParticipantStub(called.address);
@@ -18,12 +20,13 @@ export async function branchesAndLocks(
   try {
     for (;;) {
       const request = {
+        ...wanted,
         participant,
         pageSize: limits.itemsPerPage,
         afterTransaction: all.branches.at(-1)?.transaction ?? "",
         afterLock: all.leases.at(-1)?.lock ?? "",
       };
-      const page = await call<proto.ListBranchesResponse__Output>(called, ANSWER_MS, (options, done) =>
+      const page = await call<proto.ListBranchesResponse__Output>(called, answerMs, (options, done) =>
         stub.ListBranches(request, options, done),
       );
       all.branches = all.branches.concat(page.branches);

@@ -1,6 +1,5 @@
 /** What a participant tells the console and monitoring systems: its database, its consumers and locks, and its branches. */
 
-import { setTimeout as delay } from "node:timers/promises";
 import type * as proto from "../proto/gen/index.ts";
 import { didOf, type TransactionId } from "../protocols/index.ts";
 import type { Metric, Sample } from "../runtime/metrics/index.ts";
@@ -14,9 +13,9 @@ import {
   type FoundTransaction,
   type OperatedNode,
 } from "../runtime/operator/index.ts";
+import { locksOfBranches } from "./branch-locks.ts";
 import type { ConsumerLag, Messaging } from "./messaging/messaging.ts";
 import type { OpenResource } from "./open-resource.ts";
-import { IN_DATABASE } from "./resources/external/own-tables.ts";
 
 export interface DescriptionOptions extends Pick<OpenResource, "resource" | "outage" | "server"> {
   readonly operated: OperatedNode;
@@ -29,8 +28,6 @@ interface OwnTables extends Required<Pick<proto.DescribeResponse, "topics" | "lo
   readonly consumers: ConsumerLag[];
 }
 
-/** How long a server may take to tell of locks, in milliseconds. The console waits a little longer for the participant. */
-const LOCKS_MS = 1_000;
 /** How long the key that was read for a transaction is kept, in milliseconds. */
 const KEY_READING_MS = 60_000;
 
@@ -144,30 +141,10 @@ export class ParticipantDescription implements DescribedRole {
   }
 
   async find(transaction: TransactionId): Promise<FoundTransaction | null> {
-    const { engine, locks } = this.operated;
-    const inServer = engine.isLive(transaction) ? await this.locksInServer(transaction) : {};
+    const locks = await locksOfBranches({ ...this.options, engine: this.operated.engine }, [transaction]);
     const open = this.open(transaction);
     if (open === null) return this.orphaned(transaction) ?? this.ended(transaction);
-    const { locks: held = [], waitsFor = [], waiters = [] } = inServer;
-    const behind = [...engine.liveIds()].filter((other) => engine.waitsFor(other).includes(transaction));
-    return {
-      ...open,
-      ...inServer,
-      locks: locks(transaction).flatMap((lock) => (lock === IN_DATABASE && held.length > 0 ? held : lock)),
-      waitsFor: [...new Set([...engine.waitsFor(transaction), ...waitsFor])],
-      waiters: [...new Set([...behind, ...waiters])],
-    };
-  }
-
-  private async locksInServer(transaction: TransactionId): Promise<proto.NodeTransaction> {
-    const { server, outage } = this.options;
-    const down = outage();
-    if (server === null) return {};
-    if (down !== null) return { locksUnknown: down.why };
-    return Promise.race([
-      server.locksOf(transaction).catch((error: unknown) => ({ locksUnknown: (error as Error).message })),
-      delay(LOCKS_MS, { locksUnknown: "The database did not answer in time." }, { ref: false }),
-    ]);
+    return { ...open, ...locks.get(transaction) };
   }
 
   /** @param wanted a key that is looked for */

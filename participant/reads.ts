@@ -1,7 +1,7 @@
 /** Answers queries of committed data, requests for messages and for the open branches, from clients or relayed by a coordinator. */
 
 import type * as proto from "../proto/gen/index.ts";
-import { assert } from "../protocols/index.ts";
+import { assert, type TransactionId } from "../protocols/index.ts";
 import { NemconError, sqlDetailsIn } from "../runtime/errors/index.ts";
 import {
   batchToProto,
@@ -23,6 +23,7 @@ import {
   type OperationResult,
   type SqlOperation,
 } from "../runtime/values/index.ts";
+import type { BranchLocks } from "./branch-locks.ts";
 import type { Messaging } from "./messaging/messaging.ts";
 import type { ResultLimits } from "./sql/results.ts";
 import { Refusal } from "./sql/refusal.ts";
@@ -40,6 +41,8 @@ export interface ReadOptions {
   /** Branches that another journal has prepared in the database. Default: none. */
   readonly orphaned?: () => ReturnType<typeof orphanedTransactions>;
   readonly resource: Pick<SqliteResource, "locks" | "tables">;
+  /** As `locksOfBranches`. */
+  readonly locksOf: (transactions: readonly TransactionId[]) => Promise<ReadonlyMap<TransactionId, BranchLocks>>;
   readonly queries: {
     /** @throws Refusal */
     query(request: { operation: SqlOperation; limits: ResultLimits; timeoutMs: number }): Promise<OperationResult>;
@@ -92,12 +95,12 @@ export class ReadRequests {
     }
   }
 
-  branches({
+  async branches({
     participant,
     pageSize,
     afterLock,
     ...request
-  }: proto.ListBranchesRequest__Output): proto.ListBranchesResponse {
+  }: proto.ListBranchesRequest__Output): Promise<proto.ListBranchesResponse> {
     this.checkName(participant);
     const nowMs = Date.now();
     const { resource } = this.options;
@@ -112,7 +115,9 @@ export class ReadRequests {
         waitsFor: [],
       }),
     );
-    const open = [...this.options.participant.branches(), ...orphans];
+    const open = [...this.options.participant.branches(), ...orphans].filter(({ transaction }) =>
+      ["", transaction].includes(request.transaction),
+    );
     const wanted = pageSize === 0 ? open : afterTransaction(open, request.afterTransaction);
     const described = wanted.values().map(({ participants, sinceMs, waitsFor, ...branch }) => ({
       ...branch,
@@ -121,15 +126,27 @@ export class ReadRequests {
       sinceMs: Math.max(0, nowMs - sinceMs),
       locks: "locks" in branch ? branch.locks : resource.locks(branch.transaction),
     }));
-    const branches = firstPage(described, pageSize);
+    const listed = firstPage(described, pageSize);
+    const oldest = listed.items.toSorted((a, b) => b.sinceMs - a.sinceMs).map(({ transaction }) => transaction);
+    const told = request.asksDatabase ? await this.options.locksOf(oldest) : null;
+    // With what the database has told, fewer branches may fit on the page.
+    const branches =
+      told === null
+        ? listed
+        : firstPage(
+            listed.items.map((each) => ({ ...each, ...told.get(each.transaction) })),
+            pageSize,
+          );
     const leases = firstPage(
-      resource.tables.leases(afterLock, pageSize === 0 ? -1 : limits.itemsPerPage + 1),
+      request.transaction === ""
+        ? resource.tables.leases(afterLock, pageSize === 0 ? -1 : limits.itemsPerPage + 1)
+        : [],
       pageSize,
     );
     return {
       branches: branches.items,
       leases: leases.items.map(({ leftMs, ...lease }) => ({ ...lease, leftMs: Math.ceil(leftMs) })),
-      hasMore: branches.hasMore || leases.hasMore,
+      hasMore: listed.hasMore || branches.hasMore || leases.hasMore,
     };
   }
 
@@ -175,7 +192,7 @@ export class ReadRequests {
       case "query":
         return Query.responseSerialize(await this.query(Query.requestDeserialize(request)));
       case "list-branches":
-        return ListBranches.responseSerialize(this.branches(ListBranches.requestDeserialize(request)));
+        return ListBranches.responseSerialize(await this.branches(ListBranches.requestDeserialize(request)));
       case "await-lock":
         return AwaitLock.responseSerialize(await this.awaitLock(AwaitLock.requestDeserialize(request)));
       case "read-messages":

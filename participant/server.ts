@@ -42,6 +42,7 @@ import { outwaitMigration } from "./resources/sqlite/migration/gate.ts";
 import { RosterLinks } from "./roster-links.ts";
 import { ParticipantReach, type ParticipantLinks } from "./reach.ts";
 import { checkTakeoverRights, takeoverObstacle } from "./takeover-rights.ts";
+import { locksOfBranches } from "./branch-locks.ts";
 import { ReadRequests } from "./reads.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import type { OperationFunction } from "./operations/operation-functions.ts";
@@ -257,6 +258,7 @@ function createHandlers(
   const { rows, resultBytes: bytes } = config.limits;
   const names = [node, config.node];
   const reads = new ReadRequests({
+    locksOf: (transactions) => locksOfBranches({ engine: participant.engine, resource, outage, server }, transactions),
     names,
     participant,
     orphaned: () => orphanedTransactions(operated),

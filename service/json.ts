@@ -59,7 +59,7 @@ export function outcomeToJson(outcome: TransactionOutcome): Readonly<Record<stri
   }
 }
 
-export function statusToJson(status: TransactionStatus): Json {
+export function statusToJson(status: TransactionStatus): Readonly<Record<string, Json>> {
   const { transaction, protocol, state, participants, startedAt, endedAt, settled, key, caller } = status;
   return {
     transaction,

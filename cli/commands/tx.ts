@@ -209,7 +209,7 @@ function defineEnds(parent: Command, shell: Shell): void {
 }
 
 function defineShow(parent: Command, shell: Shell): void {
-  subcommand(parent, "show <id>", "Shows the state or the outcome of a transaction.", [
+  subcommand(parent, "show <id>", "Shows the state or the outcome of a transaction, and its locks.", [
     [
       "nemcon tx show coordinator-1.0001.00000001",
       "exit code 0: committed, 1: aborted or an error such as NOT_MINE, 2: not known",

@@ -2,15 +2,13 @@
  * `nemcon operator locks`: which transactions hold locks at a participant, since when and why, and which wait for them.
  */
 
-import type * as proto from "../../proto/gen/index.ts";
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
+import { LOCKS_HEAD, locksCells, shownLocks, type Branch, type ShownLocks } from "../branch-locks.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { duration } from "../../runtime/text/index.ts";
-
-type Branch = proto.ListBranchesResponse__Output["branches"][number];
 
 /** Why a branch in this state holds its locks, and what releases them. */
 const why: Readonly<Record<string, string>> = {
@@ -26,7 +24,8 @@ export async function showLocks(shell: Shell, at: string, participant: string): 
   const { output, signal } = shell;
   try {
     const called = { address: at, signal, option: "--at" } as const;
-    const { branches } = await output.waitingFor(participant || at, branchesAndLocks(called, participant));
+    const asked = branchesAndLocks(called, participant, { asksDatabase: true });
+    const { branches } = await output.waitingFor(participant || at, asked);
     if (output.json) output.document(locksJson(branches));
     else output.answer(locksText(branches));
     shell.exitCode = exit.done;
@@ -39,34 +38,30 @@ export async function showLocks(shell: Shell, at: string, participant: string): 
 }
 
 /** Sorts branches by how many others wait for their locks, most first. */
-function byWaiting(branches: readonly Branch[]): { readonly branch: Branch; readonly waiting: string[] }[] {
-  const waits = branches.flatMap(({ transaction, waitsFor }) => waitsFor.map((holder) => ({ holder, transaction })));
-  const byHolder = Map.groupBy(waits, ({ holder }) => holder);
-  return branches
-    .map((branch) => ({ branch, waiting: byHolder.get(branch.transaction)?.map((each) => each.transaction) ?? [] }))
-    .filter(({ branch, waiting }) => branch.locks.length + branch.waitsFor.length + waiting.length > 0)
-    .toSorted((a, b) => b.waiting.length - a.waiting.length || Number(b.branch.sinceMs) - Number(a.branch.sinceMs));
+function byWaiting(branches: readonly Branch[]): ReturnType<typeof shownLocks> {
+  const behind = ({ waiting, waitingSessions }: ShownLocks): number => waiting.length + waitingSessions.length;
+  return shownLocks(branches).toSorted(
+    (a, b) => behind(b.shown) - behind(a.shown) || Number(b.branch.sinceMs) - Number(a.branch.sinceMs),
+  );
 }
 
-export function locksJson(branches: readonly Branch[]): Json {
+function locksJson(branches: readonly Branch[]): Json {
   return {
-    branches: byWaiting(branches).map(({ branch, waiting }) => {
-      const { transaction, state, protocol, coordinator, sinceMs, locks, waitsFor } = branch;
-      return { transaction, state, protocol, coordinator, forMs: Number(sinceMs), locks, waitsFor, waiting };
+    branches: byWaiting(branches).map(({ branch, shown }) => {
+      const { transaction, state, protocol, coordinator, sinceMs } = branch;
+      return { transaction, state, protocol, coordinator, forMs: Number(sinceMs), ...shown };
     }),
   };
 }
 
-export function locksText(branches: readonly Branch[]): string {
+function locksText(branches: readonly Branch[]): string {
   const found = byWaiting(branches);
   if (found.length === 0) return "No transaction holds a lock here.";
-  const rows = found.map(({ branch, waiting }) => [
+  const rows = found.map(({ branch, shown }) => [
     branch.transaction,
     duration(Number(branch.sinceMs)),
-    branch.locks.join("; ") || "nothing yet",
-    branch.waitsFor.join(", ") || "-",
-    waiting.join(", ") || "-",
+    ...locksCells(shown),
     why[branch.state] ?? branch.state,
   ]);
-  return table(["TRANSACTION", "FOR", "HOLDS", "WAITS FOR", "WAITING FOR IT", "WHY"], rows);
+  return table(["TRANSACTION", "FOR", ...LOCKS_HEAD, "WHY"], rows);
 }

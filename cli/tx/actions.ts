@@ -15,6 +15,7 @@ import {
   type TransactionStatus,
 } from "../../service/index.ts";
 import type { Shell } from "../shell.ts";
+import { locksOf, locksTable } from "./locks.ts";
 import { changeText, exitOf, printOutcome, printResults, transactionTable, transactionText } from "./show.ts";
 
 const PAGE = 1000;
@@ -128,9 +129,12 @@ export function abort(shell: Shell, address: string, id: string): Promise<void> 
 export function show(shell: Shell, address: string, id: string): Promise<void> {
   return using(shell, address, 0, async (coordinator, caller) => {
     const transaction = await coordinator.get(caller, id);
-    const { output } = shell;
-    if (output.json) output.document(statusToJson(transaction));
-    else output.answer(transactionText(transaction, output));
+    const { output, signal } = shell;
+    const called = { address, signal, option: "--coordinator" } as const;
+    const branches = over.includes(transaction.state) ? [] : await locksOf(called, transaction);
+    const hasLocks = branches.length > 0;
+    if (output.json) output.document({ ...statusToJson(transaction), ...(hasLocks && { branches }) });
+    else output.answer(`${transactionText(transaction, output)}${hasLocks ? `\n\n${locksTable(branches)}` : ""}`);
     return exitOf(transaction.state);
   });
 }

@@ -7,6 +7,7 @@ import type { Page } from "playwright-core";
 import { expect } from "vitest";
 import { channelOptions, services } from "../../runtime/grpc/index.ts";
 import type { ClusterOverview, ListView, TransactionView } from "../../service/http/index.ts";
+import { nemcon } from "../cli/nemcon.ts";
 
 export class ConsoleApi {
   readonly url: string;
@@ -40,6 +41,25 @@ export class ConsoleApi {
   }
 }
 
+/** Holds `tx show` and `operator locks`, as text and as JSON, to what the console tells of a branch that stands still. */
+export async function expectLocksAlike(coordinator: string, participant: string, transaction: string): Promise<void> {
+  const { branches } = await new ConsoleApi(coordinator).transaction(transaction);
+  const { locks, waitsFor, waiters, waitingSessions } = branches.find((each) => each.participant === participant)!;
+  const shown = { locks, waitsFor, waiting: waiters, waitingSessions, locksUnknown: "" };
+  for (const [own, command] of [
+    [participant, ["tx", "show", transaction, "--coordinator", coordinator]],
+    [transaction, ["operator", "locks", participant, "--at", coordinator]],
+  ] as const) {
+    const json = async (): Promise<unknown> => JSON.parse((await nemcon([...command, "--json"])).stdout).branches;
+    await expect.poll(json, { interval: 200 }).toContainEqual(expect.objectContaining(shown));
+    const line = async () => (await nemcon(command)).stdout.split("\n").find((each) => each.startsWith(`${own} `));
+    const texts = [...locks, ...waitsFor, ...waiters, ...waitingSessions];
+    await expect
+      .poll(line, { interval: 200 })
+      .toSatisfy((found = "") => texts.every((text) => String(found).includes(text)));
+  }
+}
+
 /** What one node tells the console of a transaction. */
 export function seenAt(address: string, transaction: string): Promise<unknown> {
   const { path, requestSerialize, responseDeserialize } = services.console.FindTransactions;
@@ -51,6 +71,38 @@ export function seenAt(address: string, transaction: string): Promise<unknown> {
   ).finally(() => client.close());
 }
 
+/** A script for a page, which lists what does not fit into the window. */
+const MISFITS = `[
+  ...(document.documentElement.scrollWidth > innerWidth ? ["the page scrolls sideways"] : []),
+  ...[...document.querySelectorAll(".scroll")].flatMap((frame) => {
+    frame.scrollLeft = frame.scrollWidth;
+    const right = (element) => element.getBoundingClientRect().right;
+    const isCut = [...frame.children].some((child) => right(child) > Math.min(right(frame), innerWidth) + 1);
+    frame.scrollLeft = 0;
+    return isCut ? ["a scroll stops short: " + frame.textContent.slice(0, 40)] : [];
+  }),
+  ...[...document.querySelectorAll("button:not(.server)")].flatMap((button) => {
+    const text = document.createRange();
+    text.selectNodeContents(button);
+    const lines = new Set([...text.getClientRects()].map(({ top }) => Math.round(top)));
+    return lines.size > 1 ? ["a button wraps: " + button.textContent] : [];
+  }),
+]`;
+
+/**
+ * Holds a page to the windows of a phone, a tablet and a small laptop.
+ *
+ * @param name with SCREENSHOTS=FOLDER, of its pictures there
+ */
+export async function expectFit(page: Page, name: string): Promise<void> {
+  const folder = process.env["SCREENSHOTS"];
+  for (const width of [375, 768, 900, 1024, 1100]) {
+    await page.setViewportSize({ width, height: 760 });
+    if (folder !== undefined) await page.screenshot({ path: join(folder, `${name}-${width}.png`), fullPage: true });
+    expect.soft(await page.evaluate(MISFITS), `${name}, ${width} px`).toEqual([]);
+  }
+}
+
 const axe = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8");
 
 /**
@@ -60,6 +112,7 @@ const axe = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "u
  */
 export async function lookAt(page: Page, name: string): Promise<void> {
   const folder = process.env["SCREENSHOTS"];
+  await expectFit(page, name);
   await page.evaluate(axe);
   for (const [look, colorScheme, width] of [
     ["phone", "dark", 360],

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { nemcon } from "../../cli/nemcon.ts";
-import { ConsoleApi } from "../../support/console.ts";
+import { ConsoleApi, expectLocksAlike } from "../../support/console.ts";
 import { inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,
@@ -41,6 +41,7 @@ for (const kind of inSoak ? allServerKinds : serverKinds)
       await expect
         .poll(async () => (await api.transaction(waiter.id)).branches, { interval: 200 })
         .toMatchObject([{ waitsFor: [holder.id], waiters: [] }]);
+      for (const { id } of [holder, waiter]) await expectLocksAlike(cluster.coordinator.address, "a", id);
       await holder.abort();
       await waiting;
       await waiter.abort();
@@ -127,9 +128,12 @@ for (const kind of inSoak ? allServerKinds : serverKinds)
         waitingSessions: [session, session],
       };
       await expect.poll(branch, { interval: 200 }).toMatchObject(shown);
+      await expectLocksAlike(cluster.coordinator.address, "a", id);
       // Its coordinator can still abort it, which breaks no rule.
       expect((await api.transaction(id)).acts).toMatchObject([{ act: "abort" }]);
       await cluster.stop("a");
+      const { code, stdout } = await nemcon(["tx", "show", id, "--coordinator", cluster.coordinator.address]);
+      expect([code, stdout]).toEqual([2, expect.stringMatching(/^a +not known: /m)]);
       await cluster.serve("a");
       await expect.poll(branch, { interval: 200 }).toMatchObject(shown);
       expect((await api.list({ key: "order-1" })).transactions).toMatchObject([{ transaction: id }]);

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import type { Transaction } from "../../../client/index.ts";
 import { enlist } from "../../../orm/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
+import { ConsoleApi, expectLocksAlike } from "../../support/console.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { probed } from "../../support/http-server.ts";
@@ -59,6 +60,21 @@ for (const kind of inSoak ? (["postgres", "newest-postgres"] as const) : (["post
         expect(cluster.said).not.toContain("alarm");
       },
     );
+
+    test("the locks of a part, and those who wait for them, are alike in the console and the commands", async () => {
+      const { cluster, client, bank, service } = await oneBank({ "times.lockWaitMs": "600000" });
+      const { address } = cluster.coordinator;
+      const [holder, waiter, other] = [await client.begin(), await client.begin(), await callee(bank.url)];
+      await holder.on("a").invite(service.adds(1));
+      const waiting = waiter.on("a").invite(other.adds(1));
+      await expect
+        .poll(async () => (await new ConsoleApi(address).transaction(holder.id)).branches, { interval: 200 })
+        .toMatchObject([{ locks: expect.arrayContaining(["RowExclusiveLock on account"]), waiters: [waiter.id] }]);
+      for (const { id } of [holder, waiter]) await expectLocksAlike(address, "a", id);
+      await holder.abort();
+      await waiting;
+      await waiter.abort();
+    });
 
     test("tickets that come with the begin serve calls, and an unused one leaves nothing behind", async () => {
       const { cluster, client, service, balances } = await oneBank();

@@ -12,6 +12,9 @@ export interface BranchStatus {
   'locks'?: (string)[];
   'protocol'?: (string);
   'waitsFor'?: (string)[];
+  'waiters'?: (string)[];
+  'waitingSessions'?: (string)[];
+  'locksUnknown'?: (string);
 }
 
 export interface BranchStatus__Output {
@@ -23,4 +26,7 @@ export interface BranchStatus__Output {
   'locks': (string)[];
   'protocol': (string);
   'waitsFor': (string)[];
+  'waiters': (string)[];
+  'waitingSessions': (string)[];
+  'locksUnknown': (string);
 }

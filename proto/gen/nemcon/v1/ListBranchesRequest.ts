@@ -7,6 +7,8 @@ export interface ListBranchesRequest {
   'pageSize'?: (number);
   'afterTransaction'?: (string);
   'afterLock'?: (string);
+  'asksDatabase'?: (boolean);
+  'transaction'?: (string);
 }
 
 export interface ListBranchesRequest__Output {
@@ -14,4 +16,6 @@ export interface ListBranchesRequest__Output {
   'pageSize': (number);
   'afterTransaction': (string);
   'afterLock': (string);
+  'asksDatabase': (boolean);
+  'transaction': (string);
 }

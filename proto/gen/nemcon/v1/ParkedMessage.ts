@@ -8,6 +8,7 @@ export interface ParkedMessage {
   'message'?: (_nemcon_v1_Message | null);
   'reason'?: (string);
   'again'?: (boolean);
+  'retryFailed'?: (boolean);
 }
 
 export interface ParkedMessage__Output {
@@ -15,4 +16,5 @@ export interface ParkedMessage__Output {
   'message': (_nemcon_v1_Message__Output | null);
   'reason': (string);
   'again': (boolean);
+  'retryFailed': (boolean);
 }

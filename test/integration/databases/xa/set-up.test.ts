@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { connect, type Client } from "../../../../client/index.ts";
 import { freshDirectory, nemcon, serving } from "../../../cli/nemcon.ts";
 import { saying } from "../../../orm/recording.ts";
-import { ConsoleApi } from "../../../support/console.ts";
+import { ConsoleApi, expectLocksAlike } from "../../../support/console.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { xaHolder, type XaHolder } from "../../../support/xa-holder.ts";
 import { pageOf } from "../../../system/manual/page.ts";
@@ -101,7 +101,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       const decide = (answer: "yes" | "no") => (vote.resolve({ vote: answer }), outcome);
       return { id: tx.id, db, decide, state: async () => (await sql(ticket.outcome)).join() };
     };
-    /** A part waits for an older one. @returns when the console names both, and has ended them */
+    /** A part waits for an older one. @returns when the console and the commands name both, and has ended them */
     const expectNamedWaits = async () => {
       const api = new ConsoleApi(cluster.coordinator.address);
       const [first, second] = [await client.begin(), await client.begin()];
@@ -114,6 +114,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       await expect
         .poll(branchesOf(second.id), { interval: 200 })
         .toMatchObject([{ waitsFor: [first.id], waiters: [] }]);
+      for (const { id } of [first, second]) await expectLocksAlike(cluster.coordinator.address, "a", id);
       await first.abort();
       await waiting;
       await second.abort();
