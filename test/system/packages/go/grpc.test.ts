@@ -45,7 +45,17 @@ test.skipIf(isMissing("postgres"))("eight users leave exact sums while all proce
   const served = ["teller", "bank"].map((name) => `${name}=${postgres.urlOf(name)}`);
   const servers = addresses
     .slice(0, 2)
-    .map((address) => new Server("serve", address, ["serve", ...served, "--journal", postgres.urlOf("journal")]));
+    .map(
+      (address) =>
+        new Server("serve", address, [
+          "serve",
+          ...served,
+          "--journal",
+          postgres.urlOf("journal"),
+          "--directory",
+          join(folder, address),
+        ]),
+    );
   onTestFinished(async () => void (await Promise.all(servers.map((each) => each.kill()))));
   for (const each of servers) expect(await each.start(), each.stderr).toBe(true);
 
