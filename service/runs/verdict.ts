@@ -87,7 +87,9 @@ function enter(ledger: CallLedger, reported: ReportedCall): TicketFate {
   throw failure;
 }
 
-function isSetUpWrong({ accept, probe }: ReportedCall): boolean {
+/** The work's own error, such as a client's exception for a 500, would hide the remedy. */
+function isSetUpWrong({ accept, probe, answer }: ReportedCall): boolean {
+  if (/^(INVALID_REQUEST|CONFIG_INVALID) /.test((answer && answerIn(answer).failure) ?? "")) return true;
   return acceptedIn(accept) === null || (probe !== undefined && !isProof(answerIn(probe)));
 }
 
