@@ -121,7 +121,8 @@ func discard(borrowed *sql.Conn) {
 // the error, and commit the rest of its work.
 func refuseUnknownContext(ctx context.Context, statement string) error {
 	failure := refusal("A statement has neither a request's context nor that of nemcon.Outside, so it would run outside " +
-		"of any transaction. Pass the context, as by ExecContext, BeginTx or GORM's WithContext.")
+		"of any transaction. Pass the context, as by ExecContext, BeginTx or GORM's WithContext. A request has such a " +
+		"context only behind nemcon.Middleware.")
 	slog.ErrorContext(ctx, "nemcon: "+failure.Detail, "statement", statement)
 	openParts.Range(func(open, _ any) bool {
 		open.(*part).fail(failure)

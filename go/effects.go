@@ -67,7 +67,7 @@ func (p *part) startEffects() {
 func (p *part) runEffects(effects []effect) {
 	<-p.askForDecision()
 	if p.decision.err != nil && len(effects) > 0 {
-		slog.Error("nemcon: work after a decision does not run, since that decision can't be learned",
+		slog.Error("nemcon: work after a decision does not run, since that decision can't be learned", logKey, p.caller.transaction,
 			"cause", p.decision.err)
 		return
 	}
@@ -82,7 +82,7 @@ func (p *part) runEffects(effects []effect) {
 func (e effect) run() {
 	defer func() {
 		if cause := recover(); cause != nil {
-			slog.ErrorContext(e.ctx, "nemcon: work after a decision has panicked", "cause", cause,
+			slog.ErrorContext(e.ctx, "nemcon: work after a decision has panicked", logKey, TransactionID(e.ctx), "cause", cause,
 				"stack", string(debug.Stack()))
 		}
 	}()
@@ -128,7 +128,7 @@ func (p *part) pollDecision() (bool, error) {
 			return false, err
 		case err != nil && !hasLogged:
 			hasLogged = true
-			slog.Warn("nemcon: a decision can't be learned yet", "cause", err)
+			slog.Warn("nemcon: a decision can't be learned yet", logKey, p.caller.transaction, "cause", err)
 		}
 	}
 }

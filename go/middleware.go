@@ -55,7 +55,8 @@ func (m middleware) ServeHTTP(response http.ResponseWriter, request *http.Reques
 	case transactionContext.MatchString(name):
 		serveReadOnly(m.next, response, request)
 	default:
-		ctx := withScope(request.Context(), &scope{context: cmp.Or(name, noTransaction)})
+		from := origin{request.Method, request.Header.Get("Traceparent"), request.URL}
+		ctx := withScope(request.Context(), &scope{context: cmp.Or(name, noTransaction), origin: from})
 		m.next.ServeHTTP(response, request.WithContext(ctx))
 	}
 }
@@ -67,8 +68,8 @@ func (m middleware) serveJoined(response http.ResponseWriter, request *http.Requ
 		response.WriteHeader(http.StatusBadRequest)
 		return
 	}
-	ticket := &ownTicket{request.Header.Get(ticketHeader), request.Header.Get(callHeader)}
-	joined, failure := join(request.Context(), m.db, ticket.Ticket, &run{settings: currentSettings(), joins: ticket})
+	ticket := request.Header.Get(ticketHeader)
+	joined, failure := join(request.Context(), m.db, ticket, joiningRun(ticket, request.Header.Get(callHeader)))
 	if failure != nil {
 		answerFailure(response, request, failure)
 		return
@@ -141,7 +142,8 @@ func failOnPanic(joined *part) {
 
 func answerFailure(response http.ResponseWriter, request *http.Request, failure *Failure) {
 	if failure.Reason != "CONFLICT" {
-		slog.ErrorContext(request.Context(), "nemcon: a request is rolled back", "method", request.Method,
+		slog.ErrorContext(request.Context(), "nemcon: a request is rolled back",
+			logKey, transactionOfTicket(request.Header.Get(ticketHeader)), "method", request.Method,
 			"path", request.URL.Path, "reason", failure.Reason, "detail", failure.Detail, "cause", failure.cause)
 	}
 	response.Header().Set(failureHeader, failure.header())

@@ -76,7 +76,7 @@ func Join(ctx context.Context, db *sql.DB, ticket string, work func(ctx context.
 		}
 		return work(ctx)
 	}
-	joined, failure := join(ctx, target, ticket, &run{settings: currentSettings(), joins: &ownTicket{Ticket: ticket}})
+	joined, failure := join(ctx, target, ticket, joiningRun(ticket, ""))
 	if failure != nil {
 		return failure
 	}
@@ -108,7 +108,7 @@ func Join(ctx context.Context, db *sql.DB, ticket string, work func(ctx context.
 func Outside(ctx context.Context) context.Context {
 	outside := &scope{context: noTransaction}
 	if around := scopeOf(ctx); around != nil {
-		outside.beside = around.holder()
+		outside.beside, outside.origin = around.holder(), around.origin
 	}
 	return withScope(ctx, outside)
 }
@@ -117,7 +117,7 @@ func Outside(ctx context.Context) context.Context {
 // called. The client still gets the handler's response, such as a redirect. Without a ticket it does nothing.
 func SetRollbackOnly(ctx context.Context) {
 	if current := scopeOf(ctx); current != nil && current.holder() != nil && !current.holder().setRollbackOnly() {
-		slog.ErrorContext(ctx, "nemcon: SetRollbackOnly has no effect, since its request has answered")
+		slog.ErrorContext(ctx, "nemcon: SetRollbackOnly has no effect, since its request has answered", logKey, TransactionID(ctx))
 	}
 }
 

@@ -97,12 +97,19 @@ type run struct {
 	deadline time.Time
 	joins    *ownTicket // It is nil if this process has begun the transaction.
 
+	transaction string // Its id, or "" for a malformed ticket. It is set before the work begins.
+
 	mutex  sync.Mutex // It guards all that follows, also while nemcon is asked for a ticket.
 	state  string     // It is empty until nemcon knows of the run.
 	ahead  []target
 	spare  []callTicket // One for each target of ahead.
 	calls  []reportedCall
 	isOver bool
+}
+
+// joiningRun takes the headers Nemcon-Ticket and Nemcon-Call.
+func joiningRun(ticket, call string) *run {
+	return &run{settings: currentSettings(), joins: &ownTicket{ticket, call}, transaction: transactionOfTicket(ticket)}
 }
 
 // leftMs is 0 only if the time is over.

@@ -19,6 +19,7 @@ type scope struct {
 	callPorts []string
 	cancel    context.CancelCauseFunc // It ends the context of the part's work.
 	readOnly  *readOnlyCall           // It is nil unless the request is such a call.
+	origin    origin
 }
 
 type scopeKey struct{}

@@ -92,6 +92,9 @@ func (s *server) post(ctx context.Context, address string, request any) (int, []
 		return 0, nil, err
 	}
 	call.Header.Set("Content-Type", "application/json")
+	if current := scopeOf(ctx); current != nil {
+		current.origin.addTo(call.Header)
+	}
 	if s.token != "" {
 		call.Header.Set("Authorization", "Bearer "+s.token)
 	}

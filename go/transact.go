@@ -222,6 +222,7 @@ func (t *transaction) open(ctx context.Context, r *run) (opened runAnswer, failu
 		// The cause may be a service that this work does not call.
 		expectedCalls.Delete(t.site)
 	}
+	r.transaction = opened.Transaction
 	r.state, r.ahead, r.spare = opened.Run, slices.Clone(request.Calls), opened.Tickets
 	return opened, failure
 }

@@ -39,6 +39,7 @@ func interceptCall(ctx context.Context, method string, request, reply any, chann
 	address := &url.URL{Scheme: "grpc", Host: target[strings.LastIndex(target, "/")+1:], Path: method}
 	call := (&http.Request{Method: http.MethodPost, URL: address, Header: headerOf(given)}).WithContext(ctx)
 	call.Header.Del(ticketKey)
+	call.Header.Del("Traceparent")
 	if _, err := nemcon.Transport(roundTripper(send)).RoundTrip(call); err != nil {
 		return err
 	}

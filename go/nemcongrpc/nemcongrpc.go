@@ -37,17 +37,21 @@ func statusOf(code codes.Code) int {
 		return http.StatusConflict
 	case codes.ResourceExhausted:
 		return http.StatusTooManyRequests
+	case codes.Unimplemented:
+		return http.StatusNotImplemented
+	case codes.DeadlineExceeded:
+		return http.StatusGatewayTimeout
 	case codes.Unavailable:
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusInternalServerError
 }
 
-// headerOf returns nemcon's entries.
+// headerOf returns nemcon's entries, and the trace context.
 func headerOf(all metadata.MD) http.Header {
 	header := http.Header{}
 	for key, values := range all {
-		if strings.HasPrefix(key, "nemcon-") {
+		if strings.HasPrefix(key, "nemcon-") || key == "traceparent" {
 			header[http.CanonicalHeaderKey(key)] = values
 		}
 	}

@@ -46,8 +46,8 @@ func joining(middleware func(http.Handler) http.Handler) grpc.UnaryServerInterce
 		answer := &head{header: http.Header{}}
 		middleware(http.HandlerFunc(handler)).ServeHTTP(answer, call.WithContext(ctx))
 		trailer, failure := metadataOf(answer.header), answer.header.Get(failureKey)
-		if err != nil && failure == "" && call.Header.Get(ticketKey) != "" {
-			// The ticket is used up, so gRPC's retry with it could only abort the transaction.
+		if err != nil && own < http.StatusInternalServerError && failure == "" && call.Header.Get(ticketKey) != "" {
+			// The work is prepared and the ticket used up, so gRPC's retry with it could only abort the transaction.
 			trailer.Set("grpc-retry-pushback-ms", "-1")
 		}
 		_ = grpc.SetTrailer(ctx, trailer)

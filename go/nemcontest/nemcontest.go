@@ -3,6 +3,7 @@
 package nemcontest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -77,7 +78,8 @@ func (c *Cluster) awaitFresh(t testing.TB) {
 		Error   struct{ Message string }
 	}
 	if err := c.answers.Decode(&answer); err != nil || answer.Address == "" {
-		t.Fatal(answer.Error.Message, errors.Join(c.end(), err))
+		ending := errors.Join(c.end(), err)
+		t.Fatal("nemcon has ended: ", cmp.Or(answer.Error.Message, fmt.Sprint(ending)))
 	}
 	c.URL = "http://" + answer.Address
 }
@@ -98,7 +100,7 @@ func launch(options Options) (*Cluster, error) {
 	end := sync.OnceValue(func() error {
 		_ = input.Close()
 		if err := command.Wait(); err != nil {
-			return fmt.Errorf("nemcon has ended with %w: %s", err, complaints.String())
+			return fmt.Errorf("%w %s", err, complaints.String())
 		}
 		return nil
 	})

@@ -177,6 +177,7 @@ func transactOn(db *gorm.DB, enlisted *sql.DB) http.HandlerFunc {
 		ctx := context.WithValue(request.Context(), accountKey{}, own)
 		value, err := nemcon.TransactValue(ctx, database, func(ctx context.Context) (string, error) {
 			own.Runs++
+			response.Header().Set("Nemcon-Transaction", nemcon.TransactionID(ctx))
 			return body.Value, runSteps(db.WithContext(ctx), response, request.WithContext(ctx), body.Steps)
 		}, options...)
 		own.Ended, own.Value = "committed", value

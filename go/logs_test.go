@@ -1,0 +1,22 @@
+package nemcon
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+func TestARecordOfATransactionHasItsIDOnceAndNoSecret(t *testing.T) {
+	var lines strings.Builder
+	log := slog.New(LogHandler(slog.NewTextHandler(&lines, nil))).With("user", "ann")
+	for _, ticket := range []string{"serve.0001.f0000012~secret", "a\nforged line~", "secret"} {
+		ctx := withScope(t.Context(), &scope{part: &part{caller: joiningRun(ticket, "")}})
+		log.InfoContext(Outside(ctx), "sold")
+		log.InfoContext(ctx, "failed", logKey, TransactionID(ctx))
+	}
+	log.Info("idle")
+	if text := lines.String(); strings.Count(text, "nemcon.transaction=serve.0001.f0000012\n") != 2 ||
+		strings.Count(text, "serve.") != 2 || strings.Contains(text, "secret") || strings.Contains(text, "forged") {
+		t.Error(text)
+	}
+}
