@@ -27,8 +27,12 @@ export interface Transacted {
   readonly ended: string;
   readonly detail: string;
   readonly value: string;
+  /** The response's header Nemcon-Transaction. */
+  readonly transaction: string | null;
 }
 
+/** That of each request to a caller. */
+export const TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736";
 const NAMES = ["orders", "stock", "billing"] as const;
 type Name = (typeof NAMES)[number];
 const TABLES = [
@@ -125,8 +129,9 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
 
   const transact = async (steps: string[], options: object = {}, origin = originOf("orders")): Promise<Transacted> => {
     const body = JSON.stringify({ steps, hasDatabase: true, timeoutMs: 200_000, ...options });
-    const headers = { "Content-Type": "application/json" };
-    return (await (await fetch(`${origin}/transact`, { method: "POST", headers, body })).json()) as Transacted;
+    const headers = { "Content-Type": "application/json", traceparent: `00-${TRACE_ID}-00f067aa0ba902b7-01` };
+    const response = await fetch(`${origin}/transact?token=secret`, { method: "POST", headers, body });
+    return { ...((await response.json()) as Transacted), transaction: response.headers.get("Nemcon-Transaction") };
   };
   return {
     server,

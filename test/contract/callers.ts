@@ -11,7 +11,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { shared } from "../orm/shared.ts";
-import { openShop, startSecureServer, type BuildCaller } from "./caller-shop.ts";
+import { openShop, startSecureServer, TRACE_ID, type BuildCaller } from "./caller-shop.ts";
 
 const add = (name: string) => `INSERT INTO item VALUES ('${name}')`;
 const saying = (words: string) => expect.stringContaining(words);
@@ -97,6 +97,25 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
       items: "",
     });
     expect(shop().plain.requests.filter((each) => each.startsWith("POST")).length).toBeLessThan(2);
+  });
+
+  test("a failed request's response leads an operator to the cause, and to the request", async () => {
+    const { transaction } = await outcomeOf([add("a"), call("stock", "STATUS 409")]);
+    const page = await fetch(`http://${shop().nemcon.address}/v1/cluster/transactions/${transaction}`);
+    expect(await page.json()).toMatchObject({
+      state: "aborted",
+      detail: saying("answered 409"),
+      request: "POST /transact",
+      traceId: TRACE_ID,
+    });
+  });
+
+  test("a callee's mistake in its set-up is told, and not the error of the work that has seen a 500", async () => {
+    const refusing = answering([500, { "Nemcon-Failure": "CONFIG_INVALID Set NEMCON_URL." }]);
+    expect(await outcomeOf([`CALL ${refusing}/`, "RAISE"])).toMatchObject({
+      detail: saying("Set NEMCON_URL."),
+      items: "",
+    });
   });
 
   test("a read that finds nothing and an inner transaction commit with the rest", async () => {

@@ -89,7 +89,7 @@ public class Listener {
     @Bean
     @ConditionalOnProperty("patient")
     DefaultErrorHandler errorHandler() {
-      return new DefaultErrorHandler(new FixedBackOff(1_000, FixedBackOff.UNLIMITED_ATTEMPTS));
+      // PAGE: DefaultErrorHandler
     }
   }
 

@@ -52,6 +52,7 @@ public class Callers {
     @Autowired JdbcTemplate jdbc;
     @Autowired TransactionTemplate local;
     @Autowired Shop shop;
+    @Autowired okhttp3.OkHttpClient okHttp;
     @PersistenceContext EntityManager entities;
 
     /** Its second interceptor stands for a login, which the call needs after its probe. */
@@ -134,6 +135,9 @@ public class Callers {
       switch (words[0]) {
         case "CALL" -> call(HttpMethod.POST, rest);
         case "GET" -> call(HttpMethod.GET, rest);
+        case "OKHTTP" -> callByOkHttp(rest.split(" ", 2)[0], rest.split(" ", 2)[1]);
+        case "LOG" ->
+            own.hooks += Nemcon.transactionId() + " " + org.slf4j.MDC.get("nemcon.transaction");
         case "UNSEEN" -> callUnseen(rest.split(" ")[0], URI.create(rest.split(" ")[1]));
         case "OUTSIDE" -> Nemcon.outside(() -> run(rest, own, response));
         case "THREAD" ->
@@ -158,6 +162,18 @@ public class Callers {
                       }
                     }));
         default -> jdbc.execute(step);
+      }
+    }
+
+    void callByOkHttp(String address, String steps) {
+      var body = okhttp3.RequestBody.create(steps, okhttp3.MediaType.get("application/json"));
+      try {
+        okHttp
+            .newCall(new okhttp3.Request.Builder().url(address).post(body).build())
+            .execute()
+            .close();
+      } catch (java.io.IOException error) {
+        throw new java.io.UncheckedIOException(error);
       }
     }
 
@@ -206,6 +222,18 @@ public class Callers {
     void run(@RequestBody String steps);
   }
 
+  /** Its name is that of a service, and its address is not. */
+  @FeignClient(name = "billing-service", url = "${billing}")
+  interface Billing {
+    @PostMapping(path = "/", consumes = MediaType.APPLICATION_JSON_VALUE)
+    void run(@RequestBody String steps);
+  }
+
+  @Bean
+  static okhttp3.OkHttpClient okHttp() {
+    return new okhttp3.OkHttpClient();
+  }
+
   @Bean
   @LoadBalanced
   static RestClient.Builder balanced() {
@@ -217,6 +245,7 @@ public class Callers {
   @Service
   static class Shop {
     @Autowired Stock feign;
+    @Autowired Billing billing;
     @Autowired @LoadBalanced RestClient.Builder balanced;
     @PersistenceContext EntityManager entities;
 
@@ -243,6 +272,8 @@ public class Callers {
             .body(sent)
             .retrieve()
             .toBodilessEntity();
+      } else if (how.equals("url")) {
+        billing.run(sent);
       } else {
         feign.run(sent);
       }
@@ -271,7 +302,12 @@ public class Callers {
           "--spring.datasource.type=com.zaxxer.hikari.HikariDataSource",
           "--spring.cloud.compatibility-verifier.enabled=false",
           "--spring.cloud.discovery.client.simple.instances.stock-service[0].uri=" + stock,
-          "--nemcon.services=" + System.getenv("NEMCON_SERVICES") + ",stock-service=stock");
+          "--nemcon.services="
+              + System.getenv("NEMCON_SERVICES")
+              + ",stock-service=stock,billing-service=billing",
+          "--billing="
+              + System.getenv("NEMCON_SERVICES")
+                  .replaceFirst(".*?127.0.0.1(:\\d+)=billing.*", "http://localhost$1"));
     } catch (RuntimeException refused) {
       refused.printStackTrace();
       System.exit(1);

@@ -44,10 +44,31 @@ public class OverGrpc implements BindableService {
   static final MethodDescriptor<String, String> LIST =
       methodOf("List", MethodDescriptor.MethodType.SERVER_STREAMING);
 
-  /** It leads to the stock, and is built by hand before Spring starts. */
+  /** It leads to the stock, has a retry policy, and is built by hand before Spring starts. */
   static final ManagedChannel EARLY =
-      Grpc.newChannelBuilder(System.getenv("STOCK"), InsecureChannelCredentials.create()).build();
+      Grpc.newChannelBuilder(System.getenv("STOCK"), InsecureChannelCredentials.create())
+          .defaultServiceConfig(
+              Map.of(
+                  "methodConfig",
+                  List.of(
+                      Map.of(
+                          "name",
+                          List.of(Map.of()),
+                          "retryPolicy",
+                          Map.of(
+                              "maxAttempts",
+                              3.0,
+                              "initialBackoff",
+                              "0.01s",
+                              "maxBackoff",
+                              "0.01s",
+                              "backoffMultiplier",
+                              1.0,
+                              "retryableStatusCodes",
+                              List.of("UNAVAILABLE", "ABORTED"))))))
+          .build();
 
+  final Set<String> seen = ConcurrentHashMap.newKeySet();
   @Autowired JdbcTemplate jdbc;
   @Autowired TransactionTemplate local;
   @Autowired GrpcChannelFactory factory;
@@ -110,6 +131,11 @@ public class OverGrpc implements BindableService {
             .next();
       }
       case "STATUS" -> throw Status.Code.valueOf(argument).toStatus().asRuntimeException();
+      case "ONCE" -> {
+        if (seen.add(argument)) {
+          throw Status.UNAVAILABLE.asRuntimeException();
+        }
+      }
       case "HOOK" -> local.executeWithoutResult(_ -> addHook());
       default -> jdbc.execute(lines[0]);
     }

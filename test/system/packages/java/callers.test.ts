@@ -97,6 +97,25 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
       },
     );
 
+    test("an OkHttp client that is a bean joins, also on a connection that it has used before", async () => {
+      const call = `OKHTTP ${shop().originOf("stock")}/ ${JSON.stringify({ steps: [add("b")] })}`;
+      const items = [];
+      for (const steps of [[call], [call, "RAISE"], [`THREAD ${call}`]]) {
+        await shop().transact(steps);
+        items.push(await shop().takeItems());
+      }
+      expect(items).toEqual(["stock.b", "", ""]);
+    });
+
+    test("a Feign client with an address of its own is known by its name", async () => {
+      expect(await order("how=url&id=8", add("c"))).toMatchObject({ ended: "committed", items: "billing.c" });
+    });
+
+    test("the MDC has the id of the response's header", async () => {
+      const { hooks, transaction } = await shop().transact(["LOG"]);
+      expect(hooks).toBe(`${transaction} ${transaction}`);
+    });
+
     /** @returns a step that loses a conflict in the shop's first run */
     function conflicting(): string {
       shop().plain.handle = async () => [

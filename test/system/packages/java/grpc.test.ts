@@ -88,6 +88,14 @@ describe.skipIf(isMissing("postgres"))("on Spring gRPC", () => {
     expect(ended).toEqual([saying(words), ""]);
   });
 
+  test("a retry policy repeats a failed call's transaction, and leaves a refusal as it is", async () => {
+    expect(await order("TRANSACT", add("a"), "CALL early", add("b"), "ONCE 1")).toEqual([
+      "committed",
+      "orders.a stock.b",
+    ]);
+    expect(await order("TRANSACT", "CALL early", add("b"), "STATUS ABORTED")).toEqual([saying("ABORTED"), ""]);
+  });
+
   test("a call that would commit alone is refused, unless it belongs to a call without a ticket", async () => {
     const call = [`CALL ${shop().stock}`, add("b")];
     expect(await order("TRANSACT", "THREAD", ...call)).toEqual([saying("would commit alone"), ""]);

@@ -3,11 +3,9 @@ package invalid.nemcon;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.function.BooleanSupplier;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
-import org.slf4j.MDC;
 import org.springframework.context.i18n.LocaleContextHolder;
 import org.springframework.context.i18n.SimpleTimeZoneAwareLocaleContext;
 import org.springframework.security.concurrent.DelegatingSecurityContextRunnable;
@@ -22,7 +20,6 @@ final class Effects {
   private static final boolean HAS_SECURITY =
       Reflection.isPresent(
           "org.springframework.security.concurrent.DelegatingSecurityContextRunnable");
-  private static final boolean HAS_SLF4J = Reflection.isPresent("org.slf4j.MDC");
 
   private final Part part;
   private final ApplicationBeans application;
@@ -55,9 +52,7 @@ final class Effects {
         () -> (route == null || source.routesTo(route)) && tenants.equals(application.tenants());
     var work = withLocale(() -> source.runAfterDecision(hasTenant, () -> held.complete(outcome)));
     work = application.threadLocals().carry(beforeRequest, work);
-    if (HAS_SLF4J) {
-      work = Logging.withDiagnosticContext(work);
-    }
+    work = LogContext.carry(work);
     if (HAS_SECURITY) {
       work = Security.withUser(work);
     }
@@ -94,16 +89,18 @@ final class Effects {
     outcome = decided;
     if (outcome == Sidecar.Outcome.UNKNOWN && !works.isEmpty()) {
       LOG.error(
-          "The outcome of a transaction is not known, so its synchronizations get STATUS_UNKNOWN.");
+          "The outcome of "
+              + part.transaction()
+              + " is not known, so its synchronizations get STATUS_UNKNOWN.");
     }
-    works.forEach(Effects::runLoggingErrors);
+    works.forEach(this::runLoggingErrors);
   }
 
-  private static void runLoggingErrors(Runnable work) {
+  private void runLoggingErrors(Runnable work) {
     try {
       work.run();
     } catch (RuntimeException | Error error) {
-      LOG.error("Work after a decision has failed.", error);
+      LOG.error("Work after the decision of " + part.transaction() + " has failed.", error);
     }
   }
 
@@ -129,26 +126,6 @@ final class Effects {
       var context = SecurityContextHolder.createEmptyContext();
       context.setAuthentication(SecurityContextHolder.getContext().getAuthentication());
       return new DelegatingSecurityContextRunnable(work, context);
-    }
-  }
-
-  /** This class is loaded only if the application has SLF4J. */
-  private static final class Logging {
-    static Runnable withDiagnosticContext(Runnable work) {
-      var atCommit = copy();
-      return () -> {
-        var outer = copy();
-        MDC.setContextMap(atCommit);
-        try {
-          work.run();
-        } finally {
-          MDC.setContextMap(outer);
-        }
-      };
-    }
-
-    private static Map<String, String> copy() {
-      return Objects.requireNonNullElse(MDC.getCopyOfContextMap(), Map.of());
     }
   }
 }

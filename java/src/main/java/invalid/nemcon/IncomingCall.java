@@ -4,6 +4,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import org.apache.commons.logging.Log;
@@ -53,8 +54,10 @@ final class IncomingCall {
     return TRANSACTION_CONTEXT.matcher(context).matches() ? Kind.UNTICKETED : Kind.PLAIN;
   }
 
-  Scope plainScope() {
-    return hasContext() ? new Scope(context, null) : Scope.OUTSIDE;
+  /** Takes the fields of its {@link Origin}. */
+  Scope plainScope(String request, Consumer<String> onBegin) {
+    var origin = new Origin(request, header.apply("traceparent"), onBegin);
+    return new Scope(hasContext() ? context : Scope.OUTSIDE.context(), null, null, origin);
   }
 
   /**
@@ -81,7 +84,12 @@ final class IncomingCall {
     } catch (Exception | Error error) {
       part.fail(error);
       if (part.failure().status() == 500) {
-        LOG.error("A request with a ticket is rolled back: " + part.failure().text(), error);
+        LOG.error(
+            "A request of the transaction "
+                + part.transaction()
+                + " is rolled back: "
+                + part.failure().text(),
+            error);
       }
       return error;
     } finally {

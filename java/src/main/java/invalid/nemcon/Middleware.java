@@ -56,7 +56,7 @@ final class Middleware implements ServletRequestListener {
       case PROBE -> answer(response, IncomingCall.PROOF);
       case JOINED -> serveJoined(call, request, response, chain);
       case UNTICKETED -> serveReadOnly(request, response, chain);
-      default -> serve(call.plainScope(), request, response, chain);
+      default -> serve(plainScope(call, request, response), request, response, chain);
     }
   }
 
@@ -94,7 +94,7 @@ final class Middleware implements ServletRequestListener {
     }
     var call = new ReadOnlyCall(response);
     try {
-      serve(new Scope(ReadOnlyCall.CONTEXT, null, call), request, response, chain);
+      serve(new Scope(ReadOnlyCall.CONTEXT, null, call, Origin.NONE), request, response, chain);
     } finally {
       call.end();
     }
@@ -104,12 +104,24 @@ final class Middleware implements ServletRequestListener {
       Scope scope, HttpServletRequest request, HttpServletResponse response, FilterChain chain)
       throws IOException, ServletException {
     request.setAttribute(Scope.REQUEST_ATTRIBUTE, scope);
-    var outer = scope.enter();
     try {
-      chain.doFilter(request, response);
-    } finally {
-      Scope.restore(outer);
+      scope.<Void, Exception>call(() -> {
+        chain.doFilter(request, response);
+        return null;
+      });
+    } catch (IOException | ServletException | RuntimeException error) {
+      throw error;
+    } catch (Exception hidden) {
+      throw new ServletException(hidden);
     }
+  }
+
+  private static Scope plainScope(
+      IncomingCall call, HttpServletRequest request, HttpServletResponse response) {
+    // A path's parameters may have the id of a session.
+    return call.plainScope(
+        request.getMethod() + " " + request.getRequestURI().replaceFirst(";.*", ""),
+        id -> response.setHeader("Nemcon-Transaction", id));
   }
 
   private void serveJoined(

@@ -112,4 +112,24 @@ public final class Nemcon {
   public static void outside(Runnable work) {
     Scope.OUTSIDE.run(work);
   }
+
+  /**
+   * As {@link #outside(Runnable)}, for work with a result.
+   *
+   * @param <T> the type of the result
+   * @param work runs at once, in this thread
+   * @return its result
+   */
+  public static <T> T outside(Supplier<T> work) {
+    return Scope.OUTSIDE.call(work::get);
+  }
+
+  /**
+   * {@return the id of the transaction that this thread works for, or null} SLF4J's MDC has it too,
+   * under the key {@code nemcon.transaction}.
+   */
+  public static String transactionId() {
+    var scope = Scope.current();
+    return scope == null || scope.part() == null ? null : scope.part().transaction();
+  }
 }

@@ -3,8 +3,10 @@ package invalid.nemcon;
 import feign.Capability;
 import io.grpc.ServerInterceptor;
 import jakarta.servlet.Filter;
+import okhttp3.OkHttpClient;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
@@ -114,6 +116,20 @@ public final class NemconAutoConfiguration {
     @Lazy(false)
     WebClientCalls nemconWebClientCalls() {
       return new WebClientCalls();
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(OkHttpClient.class)
+  static class ForOkHttp {
+    @Bean
+    static BeanPostProcessor nemconOkHttpClients() {
+      return new BeanPostProcessor() {
+        @Override
+        public Object postProcessAfterInitialization(Object bean, String name) {
+          return NemconOkHttp.adapt(bean);
+        }
+      };
     }
   }
 

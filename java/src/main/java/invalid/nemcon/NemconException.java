@@ -15,6 +15,9 @@ public final class NemconException extends RuntimeException {
   /** Whether the same work may succeed later. */
   private final boolean isRetryable;
 
+  /** The id of the transaction, or null. */
+  private String transaction;
+
   NemconException(String reason, String detail) {
     this(reason, detail, false, null);
   }
@@ -33,6 +36,16 @@ public final class NemconException extends RuntimeException {
   /** {@return whether the same work may succeed later} */
   public boolean isRetryable() {
     return isRetryable;
+  }
+
+  /** {@return the id by which an operator finds the transaction, or null if none has ended} */
+  public String transaction() {
+    return transaction;
+  }
+
+  NemconException of(String id) {
+    transaction = id;
+    return this;
   }
 
   String detail() {

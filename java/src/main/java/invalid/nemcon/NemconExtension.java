@@ -111,7 +111,8 @@ public final class NemconExtension
     isUsed = false;
     var line = Objects.toString(process.inputReader().readLine(), "");
     if (!line.contains("\"ready\":true")) {
-      throw new IllegalStateException("nemcon has ended: " + line + stop());
+      var message = line.replaceAll("^.*?\"message\":\"|\"}}$", "").replace("\\\"", "\"");
+      throw new IllegalStateException("nemcon has ended: " + message + stop());
     }
   }
 

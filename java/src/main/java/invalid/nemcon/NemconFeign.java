@@ -35,11 +35,19 @@ public final class NemconFeign implements Capability {
               Scope.current(),
               name -> first(request.headers(), name),
               request.httpMethod().name(),
-              List.of(address));
+              addressesOf(request, address));
       return call == null
           ? client.execute(request, options)
           : call.sendBy(new Sender(client, request, options));
     };
+  }
+
+  /** A client with a url of its own is also known by its name. */
+  private static List<URI> addressesOf(Request request, URI address) {
+    var target = request.requestTemplate() == null ? null : request.requestTemplate().feignTarget();
+    return target != null && target.name().matches("[\\w.-]+")
+        ? List.of(URI.create("http://" + target.name() + address.getRawPath()), address)
+        : List.of(address);
   }
 
   private record Sender(Client client, Request request, Request.Options options)

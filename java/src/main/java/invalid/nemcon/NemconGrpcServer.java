@@ -37,7 +37,10 @@ public final class NemconGrpcServer implements ServerInterceptor {
     var incoming = new IncomingCall(application, Grpc.headersOf(headers));
     var method = call.getMethodDescriptor();
     return switch (incoming.kind()) {
-      case PLAIN -> new Plain<>(incoming.plainScope(), () -> next.startCall(call, headers));
+      case PLAIN ->
+          new Plain<>(
+              incoming.plainScope("POST /" + method.getFullMethodName(), _ -> {}),
+              () -> next.startCall(call, headers));
       case PROBE -> refuse(call, IncomingCall.PROOF);
       // Every gRPC call may write.
       case UNTICKETED -> refuse(call, ReadOnlyCall.REFUSAL);
@@ -49,6 +52,8 @@ public final class NemconGrpcServer implements ServerInterceptor {
   }
 
   private static <Q> ServerCall.Listener<Q> refuse(ServerCall<Q, ?> call, Failure failure) {
+    // On Tomcat, gRPC's servlet loses the status of an answer that has only trailers.
+    call.sendHeaders(new Metadata());
     call.close(
         statusOf(failure), Grpc.with(new Metadata(), Map.of(Failure.HEADER, failure.header())));
     return new ServerCall.Listener<>() {};
@@ -141,6 +146,11 @@ public final class NemconGrpcServer implements ServerInterceptor {
 
     private void answer(Held<Q, R> held, Part part, Metadata trailers) {
       var failure = part.failure();
+      // Headers stop gRPC's retry, whose ticket would be used up. Only a handler's own 5xx may get
+      // one, after which its caller runs again.
+      if (failure != null || (part.isPrepared() && held.sendings.isEmpty())) {
+        call.sendHeaders(new Metadata());
+      }
       if (failure != null) {
         var isRepeat =
             failure.text().startsWith("TICKET_REFUSED")
@@ -151,11 +161,7 @@ public final class NemconGrpcServer implements ServerInterceptor {
         return;
       }
       held.sendings.forEach(Runnable::run);
-      // The ticket is used up, so gRPC's retry with it could only abort the transaction.
-      var isFinal = part.isPrepared() && !held.status.isOk();
-      call.close(
-          held.status,
-          isFinal ? Grpc.with(trailers, Map.of("grpc-retry-pushback-ms", "-1")) : trailers);
+      call.close(held.status, trailers);
     }
   }
 

@@ -69,8 +69,9 @@ final class Part {
     effects = new Effects(this, application);
   }
 
+  /** Returns null for a malformed ticket. */
   String transaction() {
-    return ticket.split("~", 2)[0];
+    return run.transaction();
   }
 
   Run run() {

@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 
 /**
  * The tickets and the calls of one part. It judges nothing, since nemcon does that by its report
@@ -18,6 +19,9 @@ final class Run {
 
   /** Tells nemcon whose probes it has seen. */
   private static final String PROCESS = UUID.randomUUID().toString();
+
+  /** Keeps a stranger's text, and a ticket's secret, out of logs. */
+  private static final Pattern TICKET = Pattern.compile("([\\w.-]{1,100})~");
 
   record Target(String participant, String address) {
     Map<String, Object> toJson() {
@@ -47,6 +51,7 @@ final class Run {
   private final List<Entry> unused = new ArrayList<>();
   private final List<Entry> calls = new ArrayList<>();
   private Deadline deadline;
+  private volatile String transaction;
 
   /** It is null until nemcon knows of the run. */
   private Object state;
@@ -58,6 +63,8 @@ final class Run {
     this.server = server;
     this.joins = joins;
     earlierEntities = null;
+    var ticket = TICKET.matcher(joins.get("ticket"));
+    transaction = ticket.lookingAt() ? ticket.group(1) : null;
   }
 
   /** For a transaction that begins here. Takes what its earlier runs have saved. */
@@ -65,6 +72,11 @@ final class Run {
     this.server = server;
     this.earlierEntities = earlierEntities;
     joins = null;
+  }
+
+  /** Returns its id, or null before the begin and for a malformed ticket. */
+  String transaction() {
+    return transaction;
   }
 
   /** Returns null for a request that has joined, whose rerun is a new request. */
@@ -88,7 +100,8 @@ final class Run {
     var request = new HashMap<String, Object>(fields);
     request.putAll(Map.of("process", PROCESS, "leftMs", Math.max(1, until.leftMs())));
     request.put("calls", expected.stream().map(Target::toJson).toList());
-    var opened = server.ask("/v1/runs", request, until);
+    var opened = server.ask("/v1/runs", request, Scope.ownOrigin().headers(), until);
+    transaction = (String) opened.get("transaction");
     state = opened.get("run");
     if (opened.get("tickets") instanceof List<?> tickets) {
       for (var at = 0; at < tickets.size(); at++) {
@@ -154,7 +167,7 @@ final class Run {
     // An interrupt must not keep the transaction open, or its outcome unknown.
     var wasInterrupted = Thread.interrupted();
     try {
-      return server.ask("/v1/runs/end", report, Deadline.after(patienceMs));
+      return server.ask("/v1/runs/end", report, Map.of(), Deadline.after(patienceMs));
     } finally {
       if (wasInterrupted) {
         Thread.currentThread().interrupt();
@@ -168,7 +181,7 @@ final class Run {
     request.putAll(Map.of("run", state, "leftMs", leftMs, "calls", calls.size()));
     try {
       var waitMs = Math.max(leftMs, ABORT_PATIENCE_MS);
-      return entryOf(target, server.askOnce("/v1/runs/ticket", request, waitMs));
+      return entryOf(target, server.askOnce("/v1/runs/ticket", request, Map.of(), waitMs));
     } catch (NemconException error) {
       // A ticket may have been given, so only another run can commit.
       throw error.isRetryable()

@@ -9,8 +9,9 @@ import org.springframework.web.context.request.ServletRequestAttributes;
  * @param context the value of Nemcon-Context for its calls
  * @param part the request's part, or null without a ticket
  * @param readOnlyCall null unless the request is such a call
+ * @param origin that of a transaction which begins in this scope
  */
-record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
+record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin) {
   static final String CONTEXT_HEADER = "Nemcon-Context";
 
   /**
@@ -28,7 +29,7 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
   private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
   Scope(String context, Part part) {
-    this(context, part, null);
+    this(context, part, null, Origin.NONE);
   }
 
   /**
@@ -49,12 +50,27 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
     return scope == null ? null : scope.part;
   }
 
+  /** Another thread of a request must not touch its response. */
+  static Origin ownOrigin() {
+    var scope = CURRENT.get();
+    return scope == null ? Origin.NONE : scope.origin;
+  }
+
   <T, E extends Throwable> T call(ScopedValue.CallableOp<T, E> work) throws E {
-    var outer = enter();
+    var outer = CURRENT.get();
+    var outerId = part == null ? null : LogContext.setTransaction(part.transaction());
+    CURRENT.set(this);
     try {
       return work.call();
     } finally {
-      restore(outer);
+      if (part != null) {
+        LogContext.setTransaction(outerId);
+      }
+      if (outer == null) {
+        CURRENT.remove();
+      } else {
+        CURRENT.set(outer);
+      }
     }
   }
 
@@ -63,21 +79,6 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall) {
       work.run();
       return null;
     });
-  }
-
-  /** Returns the thread's former scope, for {@link #restore}. */
-  Scope enter() {
-    var outer = CURRENT.get();
-    CURRENT.set(this);
-    return outer;
-  }
-
-  static void restore(Scope outer) {
-    if (outer == null) {
-      CURRENT.remove();
-    } else {
-      CURRENT.set(outer);
-    }
   }
 
   /** This class is loaded only if the application has servlets. */

@@ -49,12 +49,13 @@ final class Server {
   }
 
   /** Repeats a request at the next address for as long as that may help. */
-  Map<String, Object> ask(String path, Map<String, ?> request, Deadline deadline) {
+  Map<String, Object> ask(
+      String path, Map<String, ?> request, Map<String, String> headers, Deadline deadline) {
     NemconException told = null;
     for (var tries = 1; ; tries++) {
       var waitMs = urls.size() > 1 ? Math.min(deadline.leftMs(), SILENCE_MS) : deadline.leftMs();
       try {
-        return askOnce(path, request, waitMs);
+        return askOnce(path, request, headers, waitMs);
       } catch (NemconException error) {
         if (!error.isRetryable()) {
           throw error;
@@ -68,7 +69,8 @@ final class Server {
     }
   }
 
-  Map<String, Object> askOnce(String path, Map<String, ?> request, long waitMs) {
+  Map<String, Object> askOnce(
+      String path, Map<String, ?> request, Map<String, String> headers, long waitMs) {
     if (!isKnown() || parser.obtain() instanceof BasicJsonParser) {
       throw new NemconException(
           "CONFIG_INVALID",
@@ -80,7 +82,9 @@ final class Server {
     var body = HttpRequest.BodyPublishers.ofString(JsonWriter.standard().writeToString(request));
     HttpResponse<String> response = null;
     try {
-      response = send(at, path, HttpRequest.newBuilder().POST(body), waitMs);
+      var post = HttpRequest.newBuilder().POST(body);
+      headers.forEach(post::header);
+      response = send(at, path, post, waitMs);
       var answer = parser.obtain().parseMap(response.body());
       if (response.statusCode() == 200) {
         return answer;

@@ -12,8 +12,18 @@ record StoredResults(ListableBeanFactory beans) {
       List.of(
           "tools.jackson.databind.json.JsonMapper", "com.fasterxml.jackson.databind.ObjectMapper");
 
-  String write(Object result) throws ReflectiveOperationException {
-    return (String) Reflection.callByName(mapper(), "writeValueAsString", result);
+  String write(Object result) {
+    try {
+      return (String) Reflection.callByName(mapper(), "writeValueAsString", result);
+    } catch (ReflectiveOperationException error) {
+      throw new NemconException(
+          "INVALID_REQUEST",
+          "The result of work under a key is stored by Jackson, which can't write a "
+              + result.getClass().getName()
+              + ". Return a record, and no entity or message of protobuf.",
+          false,
+          error.getCause());
+    }
   }
 
   Object read(String json, Type type) {

@@ -174,7 +174,8 @@ public final class Transactions implements DisposableBean {
         throw new NemconException(
             "CONFIG_INVALID",
             "The participant of the database is not known. Set NEMCON_PARTICIPANT or"
-                + " nemcon.participant.");
+                + " nemcon.participant, or usesDatabase = false if the work only calls other"
+                + " services.");
       }
       fields.put("participant", application.settings().participant());
     }
@@ -193,6 +194,9 @@ public final class Transactions implements DisposableBean {
         expected.remove(task.site());
       }
     }
+    if (opened.get("transaction") instanceof String id && !id.isEmpty()) {
+      Scope.ownOrigin().onBegin().accept(id);
+    }
     if (!opened.containsKey("run")) {
       return new Ending(opened, null, null);
     }
@@ -201,7 +205,7 @@ public final class Transactions implements DisposableBean {
     Object result = null;
     Throwable thrown = null;
     try {
-      result = work(task, part, report);
+      result = new Scope(Scope.UNPROXIED, part).call(() -> work(task, part, report));
     } catch (Throwable error) {
       thrown = error;
       report.put("threw", error.getClass().getName());
@@ -213,7 +217,6 @@ public final class Transactions implements DisposableBean {
   }
 
   private Object work(Task task, Part part, Map<String, Object> report) throws Throwable {
-    var outer = new Scope(Scope.UNPROXIED, part).enter();
     try {
       part.joinEarly();
       var result = OpenEntityManagers.renewedFor(task.work());
@@ -230,8 +233,7 @@ public final class Transactions implements DisposableBean {
       }
       return result;
     } finally {
-      Scope.restore(outer);
-      part.close();
+      Nemcon.outside(part::close);
     }
   }
 
@@ -272,18 +274,20 @@ public final class Transactions implements DisposableBean {
     }
     if (!ending.has("outcome", "aborted")) {
       throw new NemconException(
-          "OUTCOME_UNKNOWN",
-          answer.get("detail")
-              + " The transaction may have committed: ask by nemcon tx show "
-              + answer.get("transaction"));
+              "OUTCOME_UNKNOWN",
+              answer.get("detail")
+                  + " The transaction may have committed: ask by nemcon tx show "
+                  + answer.get("transaction"))
+          .of((String) answer.get("transaction"));
     }
     if (ending.thrown() != null && ending.has("isOwn", true)) {
       throw ending.thrown();
     }
     throw new NemconException(
-        (String) answer.get("reason"),
-        (String) answer.get("detail"),
-        ending.has("retryable", true),
-        ending.thrown());
+            (String) answer.get("reason"),
+            (String) answer.get("detail"),
+            ending.has("retryable", true),
+            ending.thrown())
+        .of((String) answer.get("transaction"));
   }
 }

@@ -36,7 +36,7 @@ final class UnseenCalls extends ProxySelector {
           "A call to "
               + Services.authorityOf(address)
               + " would commit alone, since its client adds no ticket. Use a client from one of"
-              + " Spring's builders, add the interceptor NemconCalls, or call within"
+              + " Spring's builders, add NemconCalls or NemconOkHttp, or call within"
               + " Nemcon.outside.");
     }
     return next.select(address);
