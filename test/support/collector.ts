@@ -10,6 +10,7 @@ interface OtlpSpan {
   readonly spanId: string;
   readonly parentSpanId?: string;
   readonly traceState?: string;
+  readonly status: { readonly code?: number; readonly message?: string };
   readonly name: string;
   readonly attributes: readonly { readonly key: string; readonly value: Readonly<Record<string, unknown>> }[];
 }
@@ -24,6 +25,8 @@ export interface CollectedSpan {
   /** "": it began the trace. */
   readonly parent: string;
   readonly tracestate: string;
+  /** The message of the status error; null: it has another status. */
+  readonly error: string | null;
   readonly name: string;
   readonly attributes: Readonly<Record<string, unknown>>;
 }
@@ -64,10 +67,17 @@ export class Collector {
   }
 
   private take({ resourceSpans }: OtlpRequest): void {
-    for (const { traceId, spanId, parentSpanId = "", traceState = "", name, attributes } of resourceSpans.flatMap(
-      ({ scopeSpans }) => scopeSpans.flatMap(({ spans }) => spans),
-    ))
+    for (const {
+      traceId,
+      spanId,
+      parentSpanId = "",
+      traceState = "",
+      name,
+      attributes,
+      status,
+    } of resourceSpans.flatMap(({ scopeSpans }) => scopeSpans.flatMap(({ spans }) => spans)))
       this.spans.push({
+        error: status.code === 2 ? (status.message ?? "") : null,
         trace: traceId,
         id: spanId,
         parent: parentSpanId,

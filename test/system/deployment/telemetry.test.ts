@@ -234,6 +234,11 @@ test("an abort says why", async () => {
   expect(attributesOf(id, "client.submit")).toMatchObject(aborted);
   expect(attributesOf(id, "transaction c")).toMatchObject(aborted);
   expect(attributesOf(id, "prepare bank-b")).toMatchObject({ "nemcon.vote": "no" });
+  const failed = collector.of(id).filter(({ error }) => error !== null);
+  expect(Object.fromEntries(failed.map(({ name, error }) => [name, error]))).toEqual({
+    "client.submit": "EXPECTATION_FAILED",
+    "transaction c": "EXPECTATION_FAILED The statement changed 1 row(s) where 2 were expected.",
+  });
 });
 
 test("what the application does not sample, no server shows", async () => {

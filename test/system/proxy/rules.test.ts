@@ -11,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../client/index.ts";
 import { Collector } from "../../support/collector.ts";
+import { ConsoleApi } from "../../support/console.ts";
 import { Application, type Handler } from "./application.ts";
 import { at, placesFor, Sidecars, type Sidecar } from "./sidecars.ts";
 
@@ -635,13 +636,32 @@ describe("an Idempotency-Key", () => {
     expect(counts()).toEqual([0, 2, 0]);
   });
 
+  test("leads an operator to its order, as does the id in each response and in the log", async () => {
+    const api = new ConsoleApi(group.coordinator.address);
+    const idOf = async (response: Promise<Response>) => (await response).headers.get("Nemcon-Transaction") ?? "";
+    shop.handler = saveAndFail;
+    const failed = await idOf(post(keyed()));
+    expect(await api.transaction(failed)).toMatchObject({ state: "aborted", request: "POST /orders", key: order });
+    await expect.poll(() => sidecar.said).toContain(`"transaction":"${failed}"`);
+    shop.handler = ({ save }) => save();
+    const [first, replayed, unkeyed] = [await idOf(post(keyed())), await idOf(post(keyed())), await idOf(post())];
+    expect(replayed).toBe(first);
+    expect((await api.list({ key: order })).transactions.map(({ transaction }) => transaction)).toEqual([
+      first,
+      failed,
+    ]);
+    expect(await api.transaction(unkeyed)).toMatchObject({ request: "POST /orders", key: "" });
+  });
+
   test("is found in each released format", async () => {
     const client = connect(group.coordinator.address, { defaultTimeoutMs: 60_000 });
     onTestFinished(() => client.close());
-    const fixture = JSON.parse(readFileSync(new URL("../../released/data/proxy-keys.json", import.meta.url), "utf8"));
-    for (const keyAt of ["shop", "bank"])
-      for (const [key, value] of Object.entries(fixture[keyAt]))
-        await client.transact(async () => value, { key, keyAt });
+    for (const name of ["proxy-keys", "proxy-keys-with-origin"]) {
+      const file = new URL(`../../released/data/${name}.json`, import.meta.url);
+      const fixture = JSON.parse(readFileSync(file, "utf8")) as Record<string, object>;
+      for (const [keyAt, values] of Object.entries(fixture))
+        for (const [key, value] of Object.entries(values)) await client.transact(async () => value, { key, keyAt });
+    }
     const send = (key: string, Host: string) =>
       told(places.shop.front, { "Idempotency-Key": key, Authorization: "ann", Host }, "lamp");
     const Cookie = `s=2; nemcon-user=${"A".repeat(22)}.${"B".repeat(22)}`;
@@ -650,9 +670,12 @@ describe("an Idempotency-Key", () => {
       await send("version-1", "b.example"),
       await send("version-1", "c.example"),
       await send("version-2", "a.example"),
+      await send("with-origin", "a.example"),
       await told(places.bank.front, { "Idempotency-Key": "version-1", Cookie }, "lamp"),
       counts("lamp"),
-    ]).toEqual(["first host", "second host", REUSED, "with an owner", REUSED, NOWHERE]);
+    ]).toEqual(["first host", "second host", REUSED, "with an owner", "with an origin", REUSED, NOWHERE]);
+    const { transactions } = await new ConsoleApi(group.coordinator.address).list({ key: "with-origin" });
+    expect(transactions).toMatchObject([{ state: "committed", request: "POST /orders" }]);
   });
 
   test("of a call is refused by the callee's proxy, unless the transaction has a key", async () => {
