@@ -1,7 +1,12 @@
 /** The sentences by which the report of `nemcon compare` explains what a protocol did under a fault. */
 
-/** A reason that holds however long rows stay locked, or the reasons why they do and don't for the whole outage. */
-export type FaultReason = string | { readonly blocked?: string; readonly unblocked?: string };
+/**
+ * A reason that holds however long rows stay locked, or the reasons why they do and don't for the whole outage. Where only
+ * one side of a fault was blocked, the reason for that side replaces `blocked`.
+ */
+export type FaultReason =
+  | string
+  | Readonly<Partial<Record<"blocked" | "blockedAtStruck" | "blockedAtOthers" | "unblocked", string>>>;
 
 /** `coordinator-loss` also explains other faults that silence the coordinator. */
 type ExplainedFault =

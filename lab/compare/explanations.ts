@@ -57,7 +57,8 @@ export function explanationOf(result: ComparedResult, moment: Moment | null, cos
   if (verdict === "invalid") return { observed: "A check of the databases or the traces failed.", reason: "" };
   if (verdict === "unknown") return { observed: `Nothing can be concluded: ${typical.why}.`, reason: "" };
   const rule = ruleOf(result, moment);
-  const reason = typeof rule === "string" ? rule : rule[isBlocked(result, "lockedMs") ? "blocked" : "unblocked"];
+  const reason =
+    typeof rule === "string" ? rule : (rule[blockingOf(result)] ?? (isBlocked(result, "lockedMs") ? rule.blocked : ""));
   return { observed: fault === "none" && costs !== null ? costsText(costs) : locksText(result), reason: reason ?? "" };
 }
 
@@ -74,15 +75,23 @@ function isBlocked(result: ComparedResult, figure: "lockedMs" | "lockedAtStruckM
   return result.outageMs !== null && (result[figure]?.median ?? 0) >= WHOLE_OUTAGE * result.outageMs.median;
 }
 
+/** Who waited for the whole outage. The observation and its reason both follow from this, so they can't disagree. */
+function blockingOf(result: ComparedResult): keyof Exclude<FaultReason, string> {
+  if (!isBlocked(result, "lockedMs")) return "unblocked";
+  const atStruck = isBlocked(result, "lockedAtStruckMs");
+  if (atStruck === isBlocked(result, "lockedAtOthersMs")) return "blocked";
+  return atStruck ? "blockedAtStruck" : "blockedAtOthers";
+}
+
 function locksText(result: ComparedResult): string {
   const rows = result.counted > 1 ? "In the median, rows" : "Rows";
   if (result.outageMs === null) return `${rows} stayed locked for up to ${durationText(result.lockedMs.median)}.`;
-  if (!isBlocked(result, "lockedMs")) return `${rows} were locked for only a part of the outage.`;
+  const blocking = blockingOf(result);
+  if (blocking === "unblocked") return `${rows} were locked for only a part of the outage.`;
   const isLonger = result.lockedMs.median * WHOLE_OUTAGE > result.outageMs.median;
   const blocked = `${rows} stayed locked ${isLonger ? "longer than" : "about as long as"} the outage`;
-  const atStruck = isBlocked(result, "lockedAtStruckMs");
-  if (atStruck === isBlocked(result, "lockedAtOthersMs")) return `${blocked}.`;
-  return `${blocked}, ${atStruck ? "but only" : "except"} at the struck participant.`;
+  if (blocking === "blocked") return `${blocked}.`;
+  return `${blocked}, ${blocking === "blockedAtStruck" ? "but only" : "except"} at the struck participant.`;
 }
 
 function costsText(costs: Costs): string {

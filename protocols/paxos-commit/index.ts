@@ -27,8 +27,12 @@ export const paxosCommit: Protocol = {
   explanations: {
     none: "Its price is extra servers, the acceptors: a majority of them must store the votes before any commit.",
     "coordinator-loss": recovers("The acceptors keep the votes, so another coordinator can read them and decide"),
-    partition:
-      "Only the side with the acceptors can decide, after a timeout. The coordinator that is cut off can't even abort once it has asked for votes, since the acceptors may have them all.",
+    partition: {
+      blockedAtStruck:
+        "Only the side with the acceptors can decide, after a timeout. The coordinator that is cut off can't even abort once it has asked for votes, since the acceptors may have them all.",
+      blocked:
+        "Only the side with the acceptors can decide, but that takes time, and did not unlock its rows clearly sooner.",
+    },
     "machine-loss":
       "With a majority of acceptors another coordinator can decide, but can't unlock the rows of the lost database.",
     "acceptor-loss":

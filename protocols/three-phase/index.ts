@@ -30,8 +30,10 @@ export const threePhase: Protocol = {
     "coordinator-loss": recovers(
       "After a timeout the participants can decide: alone before their vote, and by an election after it",
     ),
-    partition:
-      "A coordinator that lacks votes can abort by itself. Otherwise only a majority of a transaction's servers can decide, and the rest wait.",
+    partition: {
+      blocked:
+        "A coordinator that lacks votes can abort by itself. Otherwise only a majority of a transaction's servers can decide, and the rest wait.",
+    },
     "machine-loss":
       "The others can decide only if they are a majority, and can't unlock the rows of the lost database.",
     "slow-link": "Rows stay locked while the votes, the extra round and the decision travel.",

@@ -36,8 +36,12 @@ export function twoPhaseBy(presumption: Presumption): Protocol {
       },
       "coordinator-crash":
         "Only the coordinator may decide, and after its restart it finds its decisions in its journal.",
-      partition:
-        "Only the coordinator may decide, and it aborts if a vote is missing. Only the participant on its side of the cut hears the decision.",
+      partition: {
+        blockedAtOthers:
+          "Only the coordinator may decide, and it aborts once it gives up on a missing vote. The struck participant is on its side of the cut and hears that, while the others wait until the cut heals.",
+        blocked:
+          "Only the coordinator may decide. While it waits for votes from beyond the cut, the struck participant on its own side waits too.",
+      },
       "machine-loss": "Only the lost coordinator may decide, and no protocol can unlock the rows of the lost database.",
     },
   };

@@ -37,6 +37,23 @@ test.for([
   },
 );
 
+test.for([
+  ["2pc", 2_000, 5_000, /struck participant is on its side of the cut and hears that/],
+  ["2pc", 5_000, 5_000, /the struck participant on its own side waits too/],
+  ["2pc", 5_000, 2_000, /the struck participant on its own side waits too/],
+  ["2pc", 2_000, 2_000, /^$/],
+  ["3pc", 2_000, 2_000, /^$/],
+  ["paxos-commit", 5_000, 2_000, /can decide, after a timeout/],
+  ["paxos-commit", 5_000, 5_000, /did not unlock its rows clearly sooner/],
+  ["paxos-commit", 2_000, 2_000, /^$/],
+] as const)(
+  "the reason for %s in a partition fits locks of %i ms at the struck participant and %i ms at the others",
+  ([protocol, struck, others, reason]) => {
+    const lockedMs = { max: Math.max(struck, others), struck, others };
+    expect(explain({ protocol, fault: "partition", lockedMs }).reason).toMatch(reason);
+  },
+);
+
 test("a fault before the vote is not explained by votes that acceptors keep", () => {
   expect(explain({ protocol: "paxos-commit" }, "working").reason).toContain("before the vote");
 });
