@@ -2,17 +2,19 @@
 
 import type * as proto from "../proto/gen/index.ts";
 
-export type Branch = proto.ListBranchesResponse__Output["branches"][number];
+export type BranchEntry = proto.ListBranchesResponse__Output["branches"][number];
 
 /** `waiting` has the transactions that wait for the branch. */
-export type ShownLocks = Readonly<Pick<Branch, "locks" | "waitsFor" | "waitingSessions" | "locksUnknown">> & {
+export type ShownLocks = Readonly<Pick<BranchEntry, "locks" | "waitsFor" | "waitingSessions" | "locksUnknown">> & {
   readonly waiting: string[];
 };
 
 export const NO_LOCKS: ShownLocks = { locks: [], waitsFor: [], waiting: [], waitingSessions: [], locksUnknown: "" };
 
 /** Leaves out the branches that hold nothing and wait for nothing. */
-export function shownLocks(branches: readonly Branch[]): { readonly branch: Branch; readonly shown: ShownLocks }[] {
+export function shownLocks(
+  branches: readonly BranchEntry[],
+): { readonly branch: BranchEntry; readonly shown: ShownLocks }[] {
   // A node of 0.24 names no waiters, so they are also taken from the other branches.
   const waits = branches.flatMap(({ transaction, waitsFor }) => waitsFor.map((holder) => ({ holder, transaction })));
   const byHolder = Map.groupBy(waits, ({ holder }) => holder);

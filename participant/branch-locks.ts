@@ -6,7 +6,7 @@ import type { OperatedNode } from "../runtime/operator/index.ts";
 import type { OpenResource } from "./open-resource.ts";
 import { IN_DATABASE } from "./resources/external/own-tables.ts";
 
-export interface BranchLocks {
+interface BranchLocks {
   readonly locks: string[];
   readonly waitsFor: TransactionId[];
   readonly waiters: TransactionId[];
@@ -16,7 +16,7 @@ export interface BranchLocks {
   readonly locksUnknown: string;
 }
 
-export interface LockSources extends Pick<OpenResource, "resource" | "outage" | "server"> {
+interface LockSources extends Pick<OpenResource, "resource" | "outage" | "server"> {
   readonly engine: OperatedNode["engine"];
 }
 

@@ -23,7 +23,6 @@ import {
   type OperationResult,
   type SqlOperation,
 } from "../runtime/values/index.ts";
-import type { BranchLocks } from "./branch-locks.ts";
 import type { Messaging } from "./messaging/messaging.ts";
 import type { ResultLimits } from "./sql/results.ts";
 import { Refusal } from "./sql/refusal.ts";
@@ -42,7 +41,7 @@ export interface ReadOptions {
   readonly orphaned?: () => ReturnType<typeof orphanedTransactions>;
   readonly resource: Pick<SqliteResource, "locks" | "tables">;
   /** As `locksOfBranches`. */
-  readonly locksOf: (transactions: readonly TransactionId[]) => Promise<ReadonlyMap<TransactionId, BranchLocks>>;
+  readonly locksOf: (transactions: readonly TransactionId[]) => Promise<ReadonlyMap<TransactionId, proto.BranchStatus>>;
   readonly queries: {
     /** @throws Refusal */
     query(request: { operation: SqlOperation; limits: ResultLimits; timeoutMs: number }): Promise<OperationResult>;

@@ -3,7 +3,7 @@
  */
 
 import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import { LOCKS_HEAD, locksCells, shownLocks, type Branch, type ShownLocks } from "../branch-locks.ts";
+import { LOCKS_HEAD, locksCells, shownLocks, type BranchEntry, type ShownLocks } from "../branch-locks.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
 import type { Json } from "../../service/index.ts";
 import { table } from "../output.ts";
@@ -38,14 +38,14 @@ export async function showLocks(shell: Shell, at: string, participant: string): 
 }
 
 /** Sorts branches by how many others wait for their locks, most first. */
-function byWaiting(branches: readonly Branch[]): ReturnType<typeof shownLocks> {
+function byWaiting(branches: readonly BranchEntry[]): ReturnType<typeof shownLocks> {
   const behind = ({ waiting, waitingSessions }: ShownLocks): number => waiting.length + waitingSessions.length;
   return shownLocks(branches).toSorted(
     (a, b) => behind(b.shown) - behind(a.shown) || Number(b.branch.sinceMs) - Number(a.branch.sinceMs),
   );
 }
 
-function locksJson(branches: readonly Branch[]): Json {
+function locksJson(branches: readonly BranchEntry[]): Json {
   return {
     branches: byWaiting(branches).map(({ branch, shown }) => {
       const { transaction, state, protocol, coordinator, sinceMs } = branch;
@@ -54,7 +54,7 @@ function locksJson(branches: readonly Branch[]): Json {
   };
 }
 
-function locksText(branches: readonly Branch[]): string {
+function locksText(branches: readonly BranchEntry[]): string {
   const found = byWaiting(branches);
   if (found.length === 0) return "No transaction holds a lock here.";
   const rows = found.map(({ branch, shown }) => [

@@ -204,6 +204,7 @@ export const notSimulated = [
   {
     files: [
       "coordinator/console/",
+      "participant/branch-locks.ts",
       "participant/description.ts",
       "runtime/node/claims.ts",
       "runtime/operator/calls.ts",
