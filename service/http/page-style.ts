@@ -32,7 +32,6 @@ nav{max-width:1080px;margin:0 auto;padding:16px 16px 0}
 .chart{width:100%;height:auto;font-size:12px;fill:var(--soft)}.chart path{fill:var(--protocol-1);fill-opacity:.25;stroke:var(--protocol-1)}
 .rows{width:100%}.rows th{text-align:left;color:var(--soft);font-weight:500;font-size:.875rem}
 .rows th,.rows td{padding:6px 14px 6px 0;border-bottom:1px solid var(--faint);vertical-align:top}
-.rows .number{text-align:right}
 .chips{list-style:none;display:flex;flex-wrap:wrap;gap:8px;padding:0}
 .chips li{background:var(--card);border-radius:999px;padding:4px 14px}
 `;

@@ -3,9 +3,10 @@
  * system can ask for, once a second.
  */
 
-import { h, render, type ComponentChild, type ComponentChildren } from "preact";
+import { h, render, type ComponentChild } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { failureOf, request } from "./console/api.ts";
+import { Table } from "./console/parts.ts";
 import { SignIn } from "./console/sign-in.ts";
 import { durationText, numberText } from "./format.ts";
 import { boundOf, rateOf, sumOf, type Sample } from "./history.ts";
@@ -193,15 +194,8 @@ function WaitingList({
   if (role === "acceptor") return null;
   const rows = waiting.map((each) => {
     const { transaction, protocol, state, forMs } = each;
-    return h(
-      "tr",
-      { key: `${each.node} ${transaction}` },
-      h("td", {}, h("code", {}, transaction), each.node === node ? "" : ` at ${each.node}`),
-      h("td", {}, state),
-      h("td", {}, protocol),
-      h("td", {}, durationText(forMs)),
-      h("td", {}, waitingText(each)),
-    );
+    const where = [h("code", {}, transaction), each.node === node ? "" : ` at ${each.node}`];
+    return [`${each.node} ${transaction}`, where, state, protocol, durationText(forMs), waitingText(each)] as const;
   });
   return h(
     "section",
@@ -211,35 +205,8 @@ function WaitingList({
       ? h("p", {}, "No transaction waits for a decision at this server.")
       : h(Table, {
           head: ["transaction", "state", "protocol", "since", "for what, and with which locks"],
-          children: rows,
+          rows,
         }),
-  );
-}
-
-function Table({
-  head,
-  children,
-}: {
-  readonly head: readonly string[];
-  readonly children: ComponentChildren;
-}): ComponentChild {
-  return h(
-    "div",
-    { class: "scroll", tabIndex: 0 },
-    h(
-      "table",
-      { class: "rows" },
-      h(
-        "thead",
-        {},
-        h(
-          "tr",
-          {},
-          head.map((each) => h("th", { scope: "col", key: each }, each)),
-        ),
-      ),
-      h("tbody", {}, children),
-    ),
   );
 }
 
@@ -248,20 +215,15 @@ function Outcomes({ last }: { readonly last: Sample }): ComponentChild {
   if (lines.length === 0) return null;
   const rows = lines
     .toSorted((one, other) => other.value - one.value)
-    .map(({ labels: { protocol, outcome, reason = "" }, value }) =>
-      h(
-        "tr",
-        { key: `${protocol} ${outcome} ${reason}` },
-        h("td", {}, protocol),
-        h("td", {}, reason === "" ? outcome : `${outcome}: ${reason}`),
-        h("td", { class: "number" }, numberText(value)),
-      ),
-    );
+    .map(({ labels: { protocol, outcome, reason = "" }, value }) => {
+      const what = reason === "" ? outcome : `${outcome}: ${reason}`;
+      return [`${protocol} ${what}`, protocol, what, numberText(value)] as const;
+    });
   return h(
     "section",
     {},
     h("h2", {}, "Outcomes since the start"),
-    h(Table, { head: ["protocol", "outcome", "transactions"], children: rows }),
+    h(Table, { head: ["protocol", "outcome", "transactions"], rows }),
   );
 }
 

@@ -9,6 +9,7 @@ import { afterAll, expect, test } from "vitest";
 import { SmallDisk } from "../../../lab/cluster/index.ts";
 import { nemconAlone, start } from "../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
+import { expectFit } from "../../support/console.ts";
 import { expectTrueHeadlines } from "./recomputed.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-compare-test-"));
@@ -103,6 +104,7 @@ test.for([
         expect(Math.min(...heights), kind).toBeGreaterThan(100);
       }
       papers.push(await page.evaluate("getComputedStyle(document.body).backgroundColor"));
+      if (colorScheme === "dark") await expectFit(page, "report");
     }
     expect(papers).toEqual(["rgb(255, 255, 255)", "rgb(18, 22, 31)"]);
   } finally {

@@ -9,7 +9,10 @@ import type { ClusterOverview, Step } from "./views.ts";
 /** How often a view asks again, in milliseconds. */
 export const EVERY_MS = 2_000;
 
-/** Each cell has its column's name, since a phone shows a row as a list. */
+/** A table with more columns needs a laptop's window. */
+const MOST_NARROW_COLUMNS = 5;
+
+/** Each cell has its column's name, since a narrow window shows a row as a list. What is still too wide scrolls by itself. */
 export function Table({
   head,
   rows,
@@ -26,7 +29,9 @@ export function Table({
       ...cells.map((cell, at) => h("td", { "data-name": head[at] }, cell === "" ? null : h("div", {}, cell))),
     ),
   );
-  return h("table", { class: "rows stacked" }, h("thead", {}, h("tr", {}, names)), h("tbody", {}, body));
+  const kind = `rows stacked${head.length > MOST_NARROW_COLUMNS ? " broad" : ""}`;
+  const table = h("table", { class: kind }, h("thead", {}, h("tr", {}, names)), h("tbody", {}, body));
+  return h("div", { class: "scroll", tabIndex: 0 }, table);
 }
 
 export function section(title: string, ...children: ComponentChildren[]): ComponentChild {
