@@ -28,6 +28,13 @@ module Nemcon
     # @return [String, nil] nil in a thread that no request has started, since it may be working for any request
     def context = Request.active&.context || (Request::NO_CONTEXT if Thread.current == Thread.main)
 
+    # The id of the transaction that the running code has begun or joined. It differs for each run of a block.
+    #
+    # @example
+    #   Sentry.set_tags("nemcon.transaction" => Nemcon.transaction_id)
+    # @return [String, nil]
+    def transaction_id = Request.active&.transaction
+
     # Runs the block once the transaction has committed, unless the local transaction around this call has rolled back.
     # Without a ticket the block runs at once.
     #

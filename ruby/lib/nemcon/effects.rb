@@ -13,8 +13,9 @@ module Nemcon
       Log.error("The process ends before the work that follows #{waiting.size} decisions.") if waiting.any?
     end
 
-    def initialize(env)
+    def initialize(env, transaction_id)
       @env = env
+      @transaction_id = transaction_id
       @works = []
       @answer_listeners = []
       @uploads = []
@@ -65,7 +66,7 @@ module Nemcon
     def run_works(transaction)
       state = transaction ? Sidecar.await_decision(transaction) : "aborted"
       if Sidecar::UNKNOWN_STATES.include?(state)
-        return Log.error("#{transaction} is #{state}, so the work that follows its decision does not run.")
+        return log("The transaction is #{state}, so the work that follows its decision does not run.")
       end
 
       # Without a ticket, callbacks run before the response, so the client's next request may rely on their writes.
@@ -84,7 +85,9 @@ module Nemcon
       log_failure(e)
     end
 
-    def log_failure(error) = Log.error("Work after a decision has failed: #{error.full_message(highlight: false)}")
+    def log(text) = Log.error(text, @transaction_id)
+
+    def log_failure(error) = log("Work after a decision has failed: #{error.full_message(highlight: false)}")
   end
 
   # Work that follows a transaction that this thread has begun. A further thread would need a further connection.
@@ -93,7 +96,7 @@ module Nemcon
 
     def run_here(outcome)
       return if @works.empty?
-      return Log.error("The outcome is unknown, so the work that follows it does not run.") if outcome == "unknown"
+      return log("The outcome is unknown, so the work that follows it does not run.") if outcome == "unknown"
 
       usual = Surroundings.new
       Nemcon.outside { @works.each { run_one(_1, outcome == "committed" && !_1.is_undone) } }

@@ -5,8 +5,12 @@ module Nemcon
   # The message is the value of the header Nemcon-Failure: a reason such as CONFLICT, and a detail without row data.
   # `Nemcon.transact` raises it too, and only after the reason OUTCOME_UNKNOWN may its transaction have committed.
   class Failure < StandardError
-    def initialize(message = nil, retryable: false)
+    # @return [String, nil] the id of its transaction, if one has begun
+    attr_reader :transaction_id
+
+    def initialize(message = nil, retryable: false, transaction_id: Nemcon.transaction_id)
       super(message)
+      @transaction_id = transaction_id
       @is_retryable = retryable == true
     end
 

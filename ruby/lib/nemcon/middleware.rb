@@ -8,17 +8,20 @@ module Nemcon
     TRANSACTION_CONTEXT = /\A([0-9a-f]{32}|unproxied|readonly)\z/
     SAFE_METHODS = %w[GET HEAD OPTIONS TRACE].freeze
     BYPASSED_PROXY = "INVALID_REQUEST This call is made within a transaction, and has no ticket, so it would commit " \
-                     "alone. Send it to a --call port of the caller's sidecar, or give it the context none."
+                     "alone. Name this service in the caller's services or NEMCON_SERVICES, send the call to a " \
+                     "--call port of the caller's sidecar, or give it the context none."
 
-    def self.failed(status, why)
-      Log.error("A request with a ticket is rolled back: #{why}")
+    def self.failed(status, why, transaction = Nemcon.transaction_id)
+      Log.error("A request with a ticket is rolled back: #{why}", transaction)
       [status, { "nemcon-failure" => why.b.gsub(/[^ -~]/n, "?")[0, 300] }, []]
     end
 
     def initialize(app) = @app = app
 
     def call(env)
-      request = Request.new(env["HTTP_NEMCON_CONTEXT"] || Request::NO_CONTEXT)
+      context = env["HTTP_NEMCON_CONTEXT"] || Request::NO_CONTEXT
+      transaction = Run.transaction_in(env["HTTP_NEMCON_TICKET"])
+      request = Request.new(context, exchange: env["nemcon.exchange"], transaction: transaction)
       return request.serve { join(request, env) } if env.key?("HTTP_NEMCON_TICKET")
 
       request.context.b.match?(TRANSACTION_CONTEXT) ? serve_read_only(request, env) : serve_plain(request, env)
@@ -85,8 +88,13 @@ module Nemcon
     def initialize(app) = @app = app
 
     def call(env)
-      return @app.call(env) unless env.key?("HTTP_NEMCON_TICKET")
+      exchange = env["nemcon.exchange"] = Exchange.new(env)
+      exchange.with_transaction(env.key?("HTTP_NEMCON_TICKET") ? answer_ticket(env) : @app.call(env))
+    end
 
+    private
+
+    def answer_ticket(env)
       status, headers, body = env["HTTP_NEMCON_TICKET"] == "probe" ? refuse_probe : @app.call(env)
       part = env["nemcon.part"]
       status, headers, body = after_calls(part, status, headers, body) if part
@@ -95,13 +103,11 @@ module Nemcon
       [status, headers.merge({ **own, "nemcon-once" => part&.lasting_call }.compact), body]
     end
 
-    private
-
     def after_calls(part, status, headers, body)
       why, is_own = part.report_calls(status.to_i)
       return [status, headers, body] unless why
 
-      failed = Middleware.failed(500, why)
+      failed = Middleware.failed(500, why, part.transaction_id)
       return [status, headers.merge(failed[1]), body] if is_own
 
       body.close if body.respond_to?(:close)

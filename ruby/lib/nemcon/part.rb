@@ -8,7 +8,7 @@ module Nemcon
     # For so long after the response, the request's threads follow its decision. A thread may outlive any request.
     LATE_WORK_WINDOW_S = 60
 
-    attr_reader :statement_count, :failure
+    attr_reader :statement_count, :failure, :transaction_id
     # It is nil unless the work has begun its own transaction.
     attr_accessor :earlier_records
     # The first call that no rollback undoes, for the header Nemcon-Once.
@@ -37,7 +37,8 @@ module Nemcon
       @env = env
       @thread = Thread.current
       @ticket = env["HTTP_NEMCON_TICKET"]
-      @effects = run ? OwnEffects.new(env) : Effects.new(env)
+      @transaction_id = Nemcon.transaction_id
+      @effects = (run ? OwnEffects : Effects).new(env, @transaction_id)
       @run = run || Run.new({ ticket: @ticket, call: env["HTTP_NEMCON_CALL"].to_s.scrub })
       @calls = []
       @statement_count = 0
@@ -98,7 +99,7 @@ module Nemcon
     def outcome_in_database
       Nemcon.outside { read_outcome }.presence_in(%w[committed aborted]) || "unknown"
     rescue StandardError => e
-      Log.error("The database can't tell the outcome: #{e.message}")
+      Log.error("The database can't tell the outcome: #{e.message}", transaction_id)
       "unknown"
     end
 
@@ -242,7 +243,7 @@ module Nemcon
     def check_late_statement(connection, text)
       return if committed? || !Sql.of(connection, text).may_write?
 
-      Log.error("A thread's write is refused, since the transaction of its request has aborted.")
+      Log.error("A thread's write is refused, since the transaction of its request has aborted.", transaction_id)
       raise Failure, "INVALID_REQUEST The request's transaction has aborted."
     end
 
@@ -338,7 +339,7 @@ module Nemcon
     end
 
     def fail_with(error)
-      Log.error("#{error.class}: #{error.message}") unless @failure || error.is_a?(Failure)
+      Log.error("#{error.class}: #{error.message}", transaction_id) unless @failure || error.is_a?(Failure)
       raise @failure ||= Errors.to_failure(error)
     end
   end

@@ -35,9 +35,12 @@ module Nemcon
     end
 
     attr_accessor :context, :part
+    attr_reader :exchange, :transaction
 
-    def initialize(context)
+    def initialize(context, exchange: Request.active&.exchange, transaction: nil)
       @context = context
+      @exchange = exchange
+      @transaction = transaction
       @has_ended = @has_refused_write = false
     end
 
@@ -54,7 +57,7 @@ module Nemcon
     def refused_write? = @has_refused_write
 
     def serve(&block)
-      Request.within(self, &block)
+      Log.tagged(transaction) { Request.within(self, &block) }
     ensure
       finish
     end

@@ -8,6 +8,7 @@ module Nemcon
     ABORT_PATIENCE_S = 5
     # Only the caller who has begun a transaction knows its deadline.
     JOINED_TIMEOUT_S = 10
+    ID_OF_TICKET = /\A[a-zA-Z][\w-]{0,62}\.[\da-z]{4,8}\.[\da-z]{8,11}(?:-[\da-z]{8})?(?=~)/
     # Until its report has an answer, a call counts as failed.
     Call = Struct.new(:target, :ticket, :progress, :needs_probe, :report)
 
@@ -16,6 +17,9 @@ module Nemcon
       own = %w[nemcon-failure nemcon-rollback nemcon-once].index_with { headers[_1] }
       { status: status.to_i, headers: own.compact }
     end
+
+    # Anybody can send a ticket, so only the form of an id is taken.
+    def self.transaction_in(ticket) = ticket&.scrub&.[](ID_OF_TICKET)
 
     # @param joins the ticket of a request in the middle of a chain
     def initialize(joins = nil)
@@ -32,11 +36,11 @@ module Nemcon
     def targets = @calls.map(&:target)
 
     # Returns nemcon's answer, whose tickets for the expected calls stay here.
-    def start(fields, expected, deadline)
+    def start(fields, expected, deadline, headers = {})
       @deadline = deadline
       @server = Server.current
       request = { **fields, process: @server.process, leftMs: [left_ms, 1].max, calls: expected }
-      opened = @server.ask("/v1/runs", request, deadline)
+      opened = @server.ask("/v1/runs", request, deadline, headers)
       @state, @transaction = opened.values_at("run", "transaction")
       @unused = opened.fetch("tickets", []).zip(expected).map { |given, target| call_of(target, given) }
       opened

@@ -43,10 +43,10 @@ module Nemcon
     def sidecar = (@url if @urls.one? && @url.scheme == "http")
 
     # Repeats a request at the next address for as long as that may help.
-    def ask(path, fields, deadline)
+    def ask(path, fields, deadline, headers = {})
       told = nil
       (1..).each do |tries|
-        return ask_once(path, fields, [deadline - Server.now, (SILENCE_S unless @urls.one?)].compact.min)
+        return ask_once(path, fields, [deadline - Server.now, (SILENCE_S unless @urls.one?)].compact.min, headers)
       rescue Failure => e
         raise unless e.retryable?
 
@@ -57,9 +57,9 @@ module Nemcon
       end
     end
 
-    def ask_once(path, fields, wait_s)
+    def ask_once(path, fields, wait_s, headers = {})
       url = @url
-      response = exchange(path, JSON.generate(fields.compact), wait_s)
+      response = exchange(path, JSON.generate(fields.compact), wait_s, headers)
       answer = JSON.parse(response.body.to_s)
       return answer if response.is_a?(Net::HTTPOK)
 

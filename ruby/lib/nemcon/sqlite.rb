@@ -75,7 +75,7 @@ module Nemcon
     def abandon(why)
       Sidecar.ask("/v1/transactions/leave", @ticket, JSON.generate(failed: why)) if @script
     rescue StandardError => e
-      Log.error("The file stays locked until the caller aborts: #{e.message}")
+      Log.error("The file stays locked until the caller aborts: #{e.message}", transaction_id)
     end
   end
   private_constant :Sqlite

@@ -17,6 +17,7 @@ module Nemcon
       @deadline = Server.now + timeout.to_f
       @has_database = database
       @work = work
+      @exchange = Request.active&.exchange
     end
 
     def perform
@@ -27,7 +28,7 @@ module Nemcon
       @fields[:participant] = participant if @has_database
       answer = run_once
       answer = run_again(answer) while answer["next"] == "again" && !interrupted? && pause(answer["afterMs"])
-      result_of(answer)
+      result_of(noted(answer))
     end
 
     private
@@ -76,7 +77,7 @@ module Nemcon
     def run_once
       @part = @thrown = @value = @failure = nil
       run = Run.new.tap(&:services)
-      opened = run.start(@fields, EXPECTED.fetch(site, []), @deadline)
+      opened = noted(run.start(@fields, EXPECTED.fetch(site, []), @deadline, @exchange&.begin_headers || {}))
       return opened unless opened["run"]
 
       begin
@@ -91,12 +92,19 @@ module Nemcon
       note_calls([]) unless opened&.values_at("run", "isRepeat")&.any?
     end
 
+    # A repeat names the transaction that has committed.
+    def noted(answer)
+      @id = answer["transaction"].presence || @id
+      @exchange&.transaction = @id if @id
+      answer
+    end
+
     def site = @work.source_location
     def note_calls(targets) = EXPECTED[site] = targets.first(MOST_TICKETS_AHEAD)
 
     def work_in(run, ticket)
       @ending = { threw: "a jump" }
-      request = Request.new(Request::UNPROXIED)
+      request = Request.new(Request::UNPROXIED, transaction: run.transaction)
       request.serve do
         @part = request.part = Part.begun(ticket, run)
         @part.earlier_records = EarlierRecords.new { @part.note_earlier_save(_1, @fields.key?(:past)) }
@@ -170,10 +178,11 @@ module Nemcon
       when "aborted"
         raise @thrown if @thrown && (answer["isOwn"] || interrupted?)
 
-        raise Failure.new("#{answer["reason"]} #{answer["detail"]}", retryable: answer["retryable"]), cause: @thrown
+        why = "#{answer["reason"]} #{answer["detail"]}"
+        raise Failure.new(why, retryable: answer["retryable"], transaction_id: @id), cause: @thrown
       else
-        raise Failure, "OUTCOME_UNKNOWN #{answer["detail"]} The transaction may have committed: " \
-                       "ask by nemcon tx show #{answer["transaction"]}"
+        ask = "The transaction may have committed: ask by nemcon tx show #{answer["transaction"]}"
+        raise Failure.new("OUTCOME_UNKNOWN #{answer["detail"]} #{ask}", transaction_id: answer["transaction"])
       end
     end
   end

@@ -19,7 +19,7 @@ class Callers < Rails::Application
   config.cache_classes = true
   config.secret_key_base = "test"
   config.hosts.clear
-  config.logger = Logger.new($stderr)
+  config.logger = ActiveSupport::TaggedLogging.new(Logger.new($stderr))
   config.log_level = :error
   config.active_record.migration_error = false
 end
@@ -111,6 +111,9 @@ class StepsController < ActionController::API
     ENV.update(usual)
     config.nemcon.participant = config.nemcon.services = nil
   end
+
+  # Returns the tags that a line of the log would have, and the id.
+  def logged = [Rails.logger.formatter.current_tags.dup, Nemcon.transaction_id]
 
   # The newest Ruby takes them from the installed one, since they have no compiled code.
   def load_faraday

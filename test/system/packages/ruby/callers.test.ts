@@ -148,4 +148,28 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
         items: "",
       });
     });
+
+    test("the error page names the transaction", async () => {
+      const body = JSON.stringify({ steps: [], hasDatabase: true, timeoutMs: 200_000, after: "INNER RAISE" });
+      const headers = { "Content-Type": "application/json" };
+      const response = await fetch(`${shop().originOf("orders")}/transact`, { method: "POST", headers, body });
+      const page = `http://${shop().nemcon.address}/v1/cluster/transactions/${response.headers.get("Nemcon-Transaction")}`;
+      expect([response.status, await (await fetch(page)).json()]).toMatchObject([500, { state: "aborted" }]);
+    });
+
+    test("the log is tagged with the id until the transaction ends, also in a joined request", async () => {
+      const joined = `CALL ${shop().originOf("stock")}/ ${JSON.stringify({ steps: ["EVAL Item.create!(name: logged[0].join)"] })}`;
+      const { transaction: id, ...rest } = await outcomeOf([joined, "EVAL logged"], {
+        returnsLast: true,
+        after: "EVAL logged",
+      });
+      const tag = `nemcon.transaction=${id}`;
+      expect(rest).toMatchObject({ value: [[tag], id], after: [[], null], items: `stock.${tag}` });
+    });
+
+    test("a failure has the id of its transaction", async () => {
+      const after = "EVAL Nemcon.transact { Nemcon.transact(key: 1) { 1 } } rescue $!.transaction_id";
+      const outcome = await outcomeOf([], { after });
+      expect(outcome).toMatchObject({ transaction: expect.any(String), after: outcome.transaction });
+    });
   });
