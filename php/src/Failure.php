@@ -2,6 +2,7 @@
 
 namespace Nemcon\Laravel;
 
+use Nemcon\Laravel\Internal\Current;
 use RuntimeException;
 use Throwable;
 
@@ -12,10 +13,18 @@ use Throwable;
  */
 final class Failure extends RuntimeException
 {
+    /** The id of its transaction, if one has begun. */
+    public readonly ?string $transactionId;
+
     /** @param bool $isRetryable whether the same work may succeed later */
-    public function __construct(string $message, public readonly bool $isRetryable = false, ?Throwable $cause = null)
-    {
+    public function __construct(
+        string $message,
+        public readonly bool $isRetryable = false,
+        ?Throwable $cause = null,
+        ?string $transactionId = null,
+    ) {
         parent::__construct($message, 0, $cause);
+        $this->transactionId = $transactionId ?? Current::$part?->calls->transaction;
     }
 
     /** One of nemcon's stable reasons. */

@@ -54,6 +54,16 @@ final class Nemcon
     }
 
     /**
+     * The id of the transaction that the running code has begun or joined. It differs for each run of the work.
+     *
+     *     $scope->setTag('nemcon.transaction', Nemcon::transactionId());
+     */
+    public static function transactionId(): ?string
+    {
+        return Current::$part?->isOpen() ? Current::$part->calls->transaction : null;
+    }
+
+    /**
      * Runs the work once the transaction has committed, unless the local transaction around this call has rolled back.
      * Without a ticket it runs at once, so prefer DB::afterCommit, which then waits for a local transaction.
      *

@@ -17,6 +17,7 @@ use Nemcon\Laravel\Internal\Current;
 use Nemcon\Laravel\Internal\HeldCallbacks;
 use Nemcon\Laravel\Internal\HeldMail;
 use Nemcon\Laravel\Internal\Hooks;
+use Nemcon\Laravel\Internal\Log;
 use Nemcon\Laravel\Internal\Middleware;
 use Nemcon\Laravel\Internal\Mysql;
 use Nemcon\Laravel\Internal\Queues\DebouncedJob;
@@ -51,6 +52,7 @@ final class ServiceProvider extends BaseServiceProvider
     {
         $this->publishes([self::SETTINGS => $this->app->configPath('nemcon.php')], 'nemcon');
         $this->app->make(Kernel::class)->prependMiddleware(Middleware::class);
+        Log::install();
         $manager = $this->app['db'];
         array_map($this->watch(...), $manager->getConnections());
         if (class_exists(ConnectionEstablished::class)) {

@@ -14,4 +14,7 @@ final class Current
 
     /** Within `Nemcon::outside`: the part that has the default connection, until its response. */
     public static ?Part $enclosing = null;
+
+    /** Null unless the process serves an HTTP request. */
+    public static ?Exchange $exchange = null;
 }

@@ -49,12 +49,12 @@ final class Effects
     }
 
     /** @param Closure(): string $awaitDecision is called only if there is work */
-    public function run(Closure $awaitDecision): void
+    public function run(Closure $awaitDecision, ?string $transaction): void
     {
         foreach (array_filter(array_splice($this->effects, 0), fn (Effect $effect) => $effect->work) as $effect) {
             $decision = $awaitDecision();
             if (!in_array($decision, ['committed', 'aborted'])) {
-                logger()->error("nemcon: The transaction is $decision, so the work after its decision does not run.");
+                Log::error("The transaction is $decision, so the work after its decision does not run.", $transaction);
                 return;
             }
             if ($effect->needsCommit === ($decision === 'committed' && !$effect->isUndone)) {

@@ -34,7 +34,7 @@ final class Errors
         if ($error instanceof Failure) {
             return $error;
         }
-        logger()->error('nemcon: ' . $error->getMessage());
+        Log::error($error->getMessage());
         if (self::isOutage($error)) {
             return self::outage();
         }

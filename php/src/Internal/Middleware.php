@@ -23,14 +23,14 @@ final class Middleware
 
     public function handle(Request $request, Closure $next): Response
     {
-        Current::$part = null;
+        [Current::$part, Current::$exchange] = [null, new Exchange($request)];
         Nemcon::$context = $request->header('Nemcon-Context') ?: 'none';
         $ticket = $request->header('Nemcon-Ticket');
         if ($ticket === null) {
             $isOfTransaction = preg_match('/^([0-9a-f]{32}|unproxied|readonly)$/D', Nemcon::$context);
             return $isOfTransaction ? $this->serveReadOnly($request, $next) : $next($request);
         }
-        $response = $this->join($request, $next, $ticket);
+        $response = Log::during(Run::transactionIn($ticket), fn () => $this->join($request, $next, $ticket));
         $response->headers->set('Nemcon-Library', 'nemcon-laravel/' . Nemcon::VERSION);
         return $response;
     }
@@ -38,6 +38,9 @@ final class Middleware
     /** Runs just before the response is sent. */
     public static function finish(RequestHandled $event): void
     {
+        if (Current::$exchange?->transaction !== null) {
+            $event->response->headers->set('Nemcon-Transaction', Current::$exchange->transaction);
+        }
         if (!Current::$part) {
             return;
         }
@@ -51,6 +54,7 @@ final class Middleware
 
     public function terminate(): void
     {
+        Current::$exchange = null;
         Current::$part?->runAnswerListeners();
         Current::$part?->runDeferred();
         Current::$part?->releaseAnswer();
@@ -131,7 +135,7 @@ final class Middleware
 
     private function failed(int $status, string $why): Response
     {
-        logger()->error("nemcon: A request with a ticket is rolled back: $why");
+        Log::error("A request with a ticket is rolled back: $why");
         return new Response('', $status, ['Nemcon-Failure' => substr(preg_replace('/[^ -~]/', '?', $why), 0, 300)]);
     }
 }

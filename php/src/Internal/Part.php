@@ -135,7 +135,7 @@ final class Part
         try {
             return $this->driver?->outcome() ?? 'unknown';
         } catch (Throwable $error) {
-            logger()->error("nemcon: The database can't tell the outcome: {$error->getMessage()}");
+            Log::error("The database can't tell the outcome: {$error->getMessage()}", $this->calls->transaction);
             return 'unknown';
         }
     }
@@ -292,7 +292,7 @@ final class Part
 
     public function runDeferred(): void
     {
-        $this->effects->run($this->decision(...));
+        $this->effects->run($this->decision(...), $this->calls->transaction);
     }
 
     public function checkConnection(Database $db, string $sql): void

@@ -15,7 +15,8 @@ final class ReadOnlyCall
 {
     public const CONTEXT = 'readonly';
     public const REFUSAL = 'INVALID_REQUEST This call is made within a transaction, and has no ticket, so it would '
-        . "commit alone. Send it to a --call port of the caller's sidecar, or give it the context none.";
+        . "commit alone. Name this service in the caller's services or NEMCON_SERVICES, send the call to a --call "
+        . "port of the caller's sidecar, or give it the context none.";
 
     /** The response reports a refusal, even if the handler catches it. */
     public static bool $hasRefusedWrite = false;

@@ -17,6 +17,10 @@ final class Run
     private const ABORT_PATIENCE_S = 5;
     /** Only the caller who has begun a transaction knows its deadline. */
     private const JOINED_TIMEOUT_S = 10;
+    private const ID_OF_TICKET = '/^[a-zA-Z][\w-]{0,62}\.[\da-z]{4,8}\.[\da-z]{8,11}(?:-[\da-z]{8})?(?=~)/';
+
+    /** The transaction's id. */
+    public ?string $transaction;
 
     private Server $server;
     private float $deadline;
@@ -30,6 +34,13 @@ final class Run
     /** @param ?array{ticket: string, call: string} $joins for a request in the middle of a chain */
     public function __construct(private ?array $joins = null)
     {
+        $this->transaction = self::transactionIn($joins['ticket'] ?? '');
+    }
+
+    /** Anybody can send a ticket, so only the form of an id is taken. */
+    public static function transactionIn(string $ticket): ?string
+    {
+        return preg_match(self::ID_OF_TICKET, $ticket, $found) ? $found[0] : null;
     }
 
     /**
@@ -45,13 +56,14 @@ final class Run
     }
 
     /** @return array nemcon's answer, whose tickets for the expected calls stay here */
-    public function begin(array $fields, array $expected, float $deadline): array
+    public function begin(array $fields, array $expected, float $deadline, string ...$headers): array
     {
         [$this->server, $this->deadline] = [new Server(), $deadline];
         // All workers of one application reach the same services, so one's probe counts for all.
         $process = hash('xxh128', gethostname() . base_path());
         $request = [...$fields, 'process' => $process, 'leftMs' => max($this->leftMs(), 1), 'calls' => $expected];
-        $opened = $this->server->ask('/v1/runs', $request, $deadline);
+        $opened = $this->server->ask('/v1/runs', $request, $deadline, ...$headers);
+        $this->transaction ??= $opened['transaction'] ?? null;
         $this->state = $opened['run'] ?? null;
         foreach ($opened['tickets'] ?? [] as $at => $given) {
             $this->unused[] = new NamedCall($expected[$at], $given);

@@ -46,12 +46,12 @@ final class Server
     }
 
     /** Repeats a request at the next address for as long as that may help. */
-    public function ask(string $path, array $fields, float $deadline): array
+    public function ask(string $path, array $fields, float $deadline, string ...$headers): array
     {
         for ($tries = 1, $told = null;; $tries++) {
             try {
                 $waitS = min($deadline - self::now(), count($this->urls) > 1 ? self::SILENCE_S : INF);
-                return $this->askOnce($path, $fields, $waitS);
+                return $this->askOnce($path, $fields, $waitS, ...$headers);
             } catch (Failure $failure) {
                 $failure->isRetryable || throw $failure;
                 // The end of the time says less than the failure before it.
@@ -62,11 +62,11 @@ final class Server
         }
     }
 
-    public function askOnce(string $path, array $fields, float $waitS): array
+    public function askOnce(string $path, array $fields, float $waitS, string ...$headers): array
     {
         $given = array_filter($fields, fn ($value) => $value !== null);
         $body = json_encode($given, JSON_THROW_ON_ERROR | JSON_INVALID_UTF8_SUBSTITUTE);
-        [$head, $answer] = $this->exchange($path, $body, $waitS);
+        [$head, $answer] = $this->exchange($path, $body, $waitS, ...$headers);
         if (preg_match('/^\S+ 200/', $head)) {
             return $answer;
         }

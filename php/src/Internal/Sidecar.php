@@ -23,7 +23,7 @@ final class Sidecar
         if (preg_match('/^\S+ 2/', $head)) {
             return $answer;
         }
-        logger()->error("nemcon: $path: {$answer['detail']}");
+        Log::error("$path: {$answer['detail']}");
         throw new Failure(preg_match('/^Nemcon-Failure: (.*)/mi', $head, $found) ? $found[1] : $answer['reason']);
     }
 
@@ -39,7 +39,7 @@ final class Sidecar
                 }
                 usleep(min(5_000 * $attempt, 250_000));
             } catch (Throwable $error) {
-                logger()->error("nemcon: The decision of $transaction can't be learned yet: {$error->getMessage()}");
+                Log::error("The decision can't be learned yet: {$error->getMessage()}", $transaction);
                 sleep(1);
             }
         }

@@ -55,7 +55,7 @@ final class Transaction
                 Server::now() >= $this->deadline || throw $failure;
             }
         }
-        return $this->resultOf($answer);
+        return $this->resultOf(self::noted($answer));
     }
 
     private function join(Part $around): mixed
@@ -91,7 +91,8 @@ final class Transaction
         [$run, $this->thrown] = [new Run(), null];
         $expected = new ExpectedCalls($this->work, storage_path('framework/cache'));
         try {
-            $opened = $run->begin($this->fields, $expected->read(), $this->deadline);
+            $headers = Current::$exchange?->beginHeaders() ?? [];
+            $opened = self::noted($run->begin($this->fields, $expected->read(), $this->deadline, ...$headers));
         } finally {
             // The cause of a failed begin may be a service that this work does not call.
             isset($opened['run']) || isset($opened['isRepeat']) || $expected->write([]);
@@ -103,13 +104,22 @@ final class Transaction
         $this->models?->forget();
         $this->models = new EarlierModels(fn (Model $model) => $this->noteEarlierSave($part, $model));
         $dropJobs = self::noteJobsAfterResponse();
-        $ending = $this->workIn($part);
+        $ending = Log::during($run->transaction, fn () => $this->workIn($part));
         $answer = $this->end($part, $ending) + ['transaction' => $opened['transaction']];
         $outcome = isset($answer['isRepeat']) ? 'aborted' : $answer['outcome'];
         $outcome === 'committed' || $dropJobs();
         $part->settle($outcome);
         $outcome === 'aborted' && $this->models->undo();
         $expected->write($run->targets());
+        return $answer;
+    }
+
+    /** A repeat names the transaction that has committed. */
+    private static function noted(array $answer): array
+    {
+        if (Current::$exchange && !empty($answer['transaction'])) {
+            Current::$exchange->transaction = $answer['transaction'];
+        }
         return $answer;
     }
 
@@ -194,13 +204,14 @@ final class Transaction
 
     private function resultOf(array $answer): mixed
     {
-        $ask = "The transaction may have committed: ask by nemcon tx show {$answer['transaction']}";
+        [$id, $isRetryable] = [$answer['transaction'], $answer['retryable'] ?? false];
+        $ask = "The transaction may have committed: ask by nemcon tx show $id";
         return match ($answer['outcome']) {
             'committed' => isset($answer['isRepeat']) ? json_decode($answer['value'], true) : $this->result,
             'aborted' => throw $this->thrown && ($answer['isOwn'] ?? false)
                 ? $this->thrown
-                : new Failure("{$answer['reason']} {$answer['detail']}", $answer['retryable'] ?? false, $this->thrown),
-            default => throw new Failure("OUTCOME_UNKNOWN {$answer['detail']} $ask"),
+                : new Failure("{$answer['reason']} {$answer['detail']}", $isRetryable, $this->thrown, $id),
+            default => throw new Failure("OUTCOME_UNKNOWN {$answer['detail']} $ask", transactionId: $id),
         };
     }
 }

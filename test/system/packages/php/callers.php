@@ -10,7 +10,10 @@ use Exception;
 use Illuminate\Database\Eloquent\Model;
 use Illuminate\Database\Eloquent\Relations\HasMany;
 use Illuminate\Http\Request;
+use Illuminate\Queue\Events\JobProcessing;
+use Illuminate\Queue\SyncQueue;
 use Illuminate\Support\Facades\{DB, Http, Route};
+use Monolog\Handler\TestHandler;
 use Nemcon\Laravel\{Failure, Nemcon};
 
 final class Item extends Model
@@ -96,6 +99,24 @@ final class Steps
             'EVAL' => eval("namespace Callers; $rest;"),
             default => DB::unprepared($step),
         };
+    }
+
+    /** @return array the id in a line of the log, and the package's own answer */
+    private function logged(): array
+    {
+        logger()->driver()->getLogger()->pushHandler($handler = new TestHandler());
+        logger()->error('a line');
+        return [$handler->getRecords()[0]['extra']['nemcon_transaction'] ?? null, Nemcon::transactionId()];
+    }
+
+    /** @return string the job's payload */
+    private function runJobAtOnce(): string
+    {
+        app('events')->listen(function (JobProcessing $event) use (&$payload) {
+            $payload = $event->job->getRawBody();
+        });
+        tap(new SyncQueue())->setContainer(app())->push(new \Shop\StepJob('LOG a job'));
+        return $payload;
     }
 
     private function call(string $method, string $url, string $body = '{}'): int

@@ -185,4 +185,33 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
         items: "",
       });
     });
+
+    test("the error page names the transaction", async () => {
+      const body = JSON.stringify({ steps: [], hasDatabase: true, timeoutMs: 200_000, after: "INNER RAISE" });
+      const headers = { "Content-Type": "application/json" };
+      const response = await fetch(`${shop().originOf("orders")}/transact`, { method: "POST", headers, body });
+      const page = `http://${shop().nemcon.address}/v1/cluster/transactions/${response.headers.get("Nemcon-Transaction")}`;
+      expect([response.status, await (await fetch(page)).json()]).toMatchObject([500, { state: "aborted" }]);
+    });
+
+    test("the log has the id until the transaction ends, also in a joined request, and a job does not", async () => {
+      const steps = ["EVAL Item::create(['name' => $this->logged()[0]])"];
+      const joined = `CALL ${shop().originOf("stock")}/ ${JSON.stringify({ steps })}`;
+      const job = "EVAL $this->own['payload'] = $this->runJobAtOnce()";
+      const logged = "EVAL return $this->logged()";
+      const { transaction: id, ...rest } = await outcomeOf([joined, job, logged], { returnsLast: true, after: logged });
+      expect(rest).toMatchObject({
+        value: [id, id],
+        after: [null, null],
+        payload: expect.not.stringContaining(id!),
+        items: `stock.${id}`,
+      });
+    });
+
+    test("a failure has the id of its transaction", async () => {
+      const after = String.raw`EVAL use Nemcon\Laravel\Nemcon;
+        return rescue(fn () => Nemcon::transact(fn () => Nemcon::transact(time(...), 'k')), fn ($e) => $e->transactionId)`;
+      const outcome = await outcomeOf([], { after });
+      expect(outcome).toMatchObject({ transaction: expect.any(String), after: outcome.transaction });
+    });
   });
