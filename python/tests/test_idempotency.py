@@ -1,6 +1,7 @@
 """The header Idempotency-Key under WSGI, ASGI and Django."""
 
 import json
+import logging
 import os
 import threading
 import uuid
@@ -181,6 +182,14 @@ def test_a_value_of_a_later_version_is_not_replayed(sync_api: Alchemy, kind: str
     assert (caller.post(selling(sync_api, 200)).status, sold()) == (500, [])
 
 
+def test_a_stored_response_has_its_origin_as_on_node(sync_api: Alchemy) -> None:
+    caller, handler = Caller(sync_api), selling(sync_api, 200)
+    caller.post(handler, query="?token=secret")
+    digest = sha256(f"{caller.key}\nann".encode()).hexdigest()
+    stored: Any = nemcon.transact(lambda _: {}, key=f"http:{digest}:0", key_at="stock")
+    assert (stored["version"], stored["origin"]) == (1, {"key": caller.key, "request": f"POST /run/{id(handler)}"})
+
+
 def test_a_key_replaces_no_ticket(sync_api: Alchemy) -> None:
     caller = Caller(sync_api, required=True)
     handler = selling(sync_api, 200, 200)
@@ -284,3 +293,85 @@ def test_a_chosen_request_without_a_key_runs_once_as_a_whole(interface: Stack, t
     assert ([interface.call(handler)[0] for _ in range(3)], sold(), topic.news()) == ([502, 503, 201], ["2"], [201])
     interface.configure(atomic_requests=nemcon.AtomicRequests(lambda _: False))
     assert interface.call(nemcon.transaction_id) == (200, "null")
+
+
+TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736"
+TRACEPARENT = f"00-{TRACE_ID}-00f067aa0ba902b7-01"
+
+
+def page_of(reply: Reply) -> Any:
+    (transaction,) = reply.headers.get_all("Nemcon-Transaction")
+    return json.load(urlopen(f"{os.environ['NEMCON_URL']}/v1/cluster/transactions/{transaction}"))
+
+
+def test_each_keyed_response_names_its_transaction_and_that_its_request(interface: Stack) -> None:
+    conflict = partial(interface.auto, "DO $$ BEGIN RAISE serialization_failure; END $$")
+    handler = selling(interface, lambda: 1 / 0, conflict, nemcon.transaction_id)
+    caller = Caller(interface)
+    replies = [caller.post(handler, query="?token=secret", traceparent=TRACEPARENT) for _ in range(4)]
+    assert [each[:2] for each in replies] == [(500, False), (503, False), (200, False), (200, True)]
+    pages = [page_of(each) for each in replies]
+    assert [each["state"].startswith("commit") for each in pages] == [False, False, True, True]
+    assert {(each["request"], each["traceId"]) for each in pages} == {(f"POST /run/{id(handler)}", TRACE_ID)}
+    assert all(caller.key in each.values() for each in pages)
+    assert replies[3].headers["Nemcon-Transaction"] == replies[2].headers["Nemcon-Transaction"]
+    assert replies[2].headers["Nemcon-Transaction"].encode() in replies[2].body
+    assert "Nemcon-Transaction" not in caller.post(handler, user="").headers
+
+
+@pytest.mark.parametrize("is_atomic", [False, True])
+def test_the_error_page_names_the_last_transaction(interface: Stack, is_atomic: bool) -> None:
+    begun: list[str | None] = []
+
+    def fail() -> None:
+        begun.append(nemcon.transaction_id())
+        raise ZeroDivisionError
+
+    def handler() -> None:
+        if not is_atomic:
+            interface.atomic(lambda: None)
+        interface.atomic(fail)
+
+    caller = Caller(interface)
+    interface.configure(atomic_requests=nemcon.AtomicRequests(lambda _: is_atomic, NEVER_S))
+    reply = caller.post(handler, traceparent="malformed")
+    assert (reply.status, [reply.headers["Nemcon-Transaction"]]) == (500, begun)
+    assert page_of(reply)["request"] == f"POST /run/{id(handler)}"
+
+
+def test_a_log_record_and_an_error_have_the_id(sync_api: Alchemy, caplog: pytest.LogCaptureFixture) -> None:
+    begun = []
+
+    def work(tx: nemcon.Transaction) -> None:
+        begun.append(tx.id)
+        logging.getLogger("shop").warning("within")
+        tx.on("stock").sql("SELECT 1 / 0")
+
+    with pytest.raises(nemcon.NemconError) as raised:
+        nemcon.transact(work)
+    logging.getLogger("shop").warning("after")
+    assert raised.value.transaction == begun[0]
+
+    def refused() -> None:
+        logging.getLogger("shop").warning("joined")
+        sync_api.auto("RESET ALL")
+
+    own = Caller(sync_api).post(refused).headers["Nemcon-Transaction"]
+    sync_api.call(refused, ticket=f"admin.logged.in~{'s' * 22}")
+    records = [
+        (each.name, vars(each)["nemcon_transaction"]) for each in caplog.records if each.name in ("shop", "nemcon")
+    ]
+    assert records == [
+        ("shop", begun[0]),
+        ("shop", ""),
+        ("shop", own),
+        ("nemcon", own),
+        ("nemcon", own),
+        ("nemcon", ""),
+    ]
+    assert all(
+        own in each.getMessage()
+        for each in caplog.records
+        if each.name == "nemcon" and vars(each)["nemcon_transaction"]
+    )
+    assert "s" * 22 not in caplog.text

@@ -28,6 +28,8 @@ POSTGRES_DRIVERS = ("psycopg", "asyncpg", "sqlalchemy.dialects.postgresql")
 
 
 class NemconError(Exception):
+    # The id of its transaction. It is empty if none has begun.
+    transaction = ""
     # For OPERATION_FAILED: the reason with which that operation would have aborted a whole transaction.
     _abort_reason = ""
     # For NOT_JOINED: whether the called service, or its database, was busy or down.
@@ -70,6 +72,12 @@ class SerializableRerun(NemconError):
             f"NEEDS_SERIALIZABLE The request would read an old snapshot through {through}, so its next run is "
             "serializable. A pool at read committed needs no such run.",
         )
+
+
+def name_transaction(error: BaseException, transaction: str) -> None:
+    """KEY_IN_PROGRESS is about another transaction, which may commit although this one has aborted."""
+    if isinstance(error, NemconError) and not error.transaction and error.reason != "KEY_IN_PROGRESS":
+        error.transaction = transaction
 
 
 def checked_ticket(ticket: str | None) -> str:

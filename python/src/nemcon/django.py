@@ -29,6 +29,7 @@ from ._adapters.django_state import carried_state, note_plain_settings, plain_se
 from ._adapters.service import BlockingService
 from ._calls.option import name_services
 from ._core.context import Outcome, ReadOnlyCall, without_context, without_ticket
+from ._core.exchange import TRANSACTION_HEADER, Exchange
 from ._core.lazy import replayed
 from ._core.patch import method_of
 from ._core.source import Borrowed, Options, PoolSettings, Redirect, Source
@@ -102,6 +103,18 @@ class Middleware:
             markcoroutinefunction(self)
 
     def __call__(self, request: Any) -> Any:
+        path = quote(request.path, errors="replace")
+        exchange = Exchange(f"{request.method} {path}", request.META.get("HTTP_TRACEPARENT"))
+        if self._is_async:
+            return self._call_async(request, exchange)
+        with exchange.serving():
+            return _naming(exchange, self._serve(request))
+
+    async def _call_async(self, request: Any, exchange: Exchange) -> Any:
+        with exchange.serving():
+            return _naming(exchange, await self._serve(request))
+
+    def _serve(self, request: Any) -> Any:
         ticket = request.META.get("HTTP_NEMCON_TICKET")
         accept = _middleware.take_accept(request.META)
         if accept is not None:
@@ -165,10 +178,14 @@ class Middleware:
                 raise
             response = _response_of(_middleware.failure_answer(scope, scope.failure))
         if url and sessions is not None and sessions.has_changed:
-            follow_response(url, context, functools.partial(_settle_apart, sessions, response.status_code))
+            follow_response(
+                url, context, scope.transaction_id, functools.partial(_settle_apart, sessions, response.status_code)
+            )
         if url and context and (done := scope.hooks_done):
             # Without a ticket the hooks precede the response, so the client's next request may rely on them.
-            follow_response(url, context, lambda fate: fate == "discarded" or done.wait(PROXY_WAIT_S))
+            follow_response(
+                url, context, scope.transaction_id, lambda fate: fate == "discarded" or done.wait(PROXY_WAIT_S)
+            )
         response.close = functools.partial(_close_response, response.close)
         return response
 
@@ -220,6 +237,12 @@ class Middleware:
             with without_context():
                 sessions.settle(fate, answer.status)
         return _response_of(answer) if answer.original is None else answer.original
+
+
+def _naming(exchange: Exchange, response: Any) -> Any:
+    if transaction := exchange.named_transaction():
+        response[TRANSACTION_HEADER] = transaction
+    return response
 
 
 def _asks_for_login(request: Any, response: Any) -> bool:

@@ -31,11 +31,13 @@ from .._errors import (
     is_of_stub,
     is_shared,
     is_unavailable,
+    name_transaction,
 )
 from .._gate.progress import CALL_HEADER, Progress
 from .admission import Admission, running
 from .context import client_attempt, current_request, current_run
 from .credentials import tls_context, token_headers
+from .exchange import Exchange, current_exchange
 from .lazy import finished
 from .messages import message_operation
 from .proof import OF_BODY, drop_proofs, proof_of, unproven
@@ -175,6 +177,8 @@ class _Api:
 class Transaction:
     def __init__(self, api: _Api, id: str, ticket: str | None = None) -> None:
         self.id = id
+        # The transaction whose outcome the caller gets, which is an earlier one if that has used the key.
+        self._deciding_id = id
         self._api = api
         self._ticket = ticket
         self._longest_wait_s = 0.0
@@ -211,6 +215,7 @@ class Transaction:
             body = {"operations": operations, "timeoutMs": self._api.left_ms()}
             answer = self._api.post(f"{self.id}/branches/{quote(participant, '')}", body, self._headers)
             if answer.get("outcome") == "committed":
+                self._deciding_id = answer.get("transaction", self.id)
                 self._ending = _AlreadyCommitted(answer.get("value"))
                 raise self._ending
             if "results" not in answer:
@@ -389,6 +394,7 @@ def run_transaction[T](
     key_at: str | None,
     shared: Sequence[str],
     always_repeats: bool = False,
+    exchange: Exchange | None = None,
 ) -> T:
     if not isinstance(shared, (list, tuple)):
         raise NemconError("INVALID_REQUEST", 'shared is a list of participants, such as ["stock"].')
@@ -402,9 +408,10 @@ def run_transaction[T](
     if key is not None and not key_at:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
     runs = FailedRuns()
+    exchange = exchange or current_exchange()
     with admission.entered():
         try:
-            return _run_until_decided(api, admission, work, key, key_at, shared, runs, always_repeats)
+            return _run_until_decided(api, admission, work, key, key_at, shared, runs, always_repeats, exchange)
         except NemconError as error:
             if error.reason == "NOT_JOINED":
                 drop_proofs()
@@ -421,9 +428,11 @@ def _run_until_decided[T](
     shared: Sequence[str],
     runs: FailedRuns,
     always_repeats: bool,
+    exchange: Exchange,
 ) -> T:
     sharing = {"shared": shared} if shared else {}
     headers, home = ({}, {}) if key is None else ({"Idempotency-Key": json.dumps(key)}, {"keyAt": key_at})
+    headers |= exchange.begin_headers()
     failures = 0
     outages = 0
     # A retry names its first attempt.
@@ -432,6 +441,7 @@ def _run_until_decided[T](
         transaction = None
         try:
             begun = api.post("begin", {"openTimeoutMs": api.left_ms(), **home, **sharing, **retry}, headers)
+            exchange.transaction = begun.get("transaction") or exchange.transaction
             if begun.get("outcome") == "committed":
                 return cast(T, begun.get("value"))
             if "outcome" in begun:
@@ -442,7 +452,10 @@ def _run_until_decided[T](
             transaction._shared = shared
             transaction._progress.is_keyed = key is not None
             with admission.run(transaction.id):
-                return _run_once(transaction, work, is_keyed=key is not None)
+                try:
+                    return _run_once(transaction, work, is_keyed=key is not None)
+                finally:
+                    exchange.transaction = transaction._deciding_id
         except Exception as error:
             admission.free_place()
             # The application may have wrapped the error that ended the transaction in one of its own.
@@ -470,7 +483,7 @@ def _run_until_decided[T](
 
 def _run_once[T](transaction: Transaction, work: Callable[[Transaction], T], is_keyed: bool) -> T:
     try:
-        with client_attempt(transaction._lasting):
+        with client_attempt(transaction.id, transaction._lasting):
             value = finished(work(transaction))
         transaction._check()
         transaction._api.left_s()
@@ -479,10 +492,12 @@ def _run_once[T](transaction: Transaction, work: Callable[[Transaction], T], is_
         except NemconError as error:
             transaction._ending = error
             raise
-    except BaseException:
+    except BaseException as error:
+        name_transaction(error, transaction.id)
         transaction._report(f"{transaction.id}/abort", {})
         raise
     transaction._ending = NemconError("NOT_ACTIVE", f"{transaction.id} has committed, and takes no more work.")
+    transaction._deciding_id = answer["transaction"]
     return value if answer["transaction"] == transaction.id else cast(T, answer.get("value"))
 
 
@@ -524,5 +539,6 @@ def _reporting_failure(transaction: Transaction) -> Iterator[None]:
         yield
         transaction._check()
     except BaseException as error:
+        name_transaction(error, transaction.id)
         transaction._report("leave", {"failed": _failure_of(error)[0]})
         raise

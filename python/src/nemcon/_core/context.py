@@ -45,7 +45,7 @@ class Run:
 class JoinedRequest(Run, ABC):
     """What the package's public functions need of a scope."""
 
-    transaction_id: str
+    transaction_id = ""
     progress: Progress
     outbox: RequestOutbox
     is_open = False
@@ -93,8 +93,9 @@ class JoinedRequest(Run, ABC):
 class ClientAttempt(Run):
     """One run of the function of `transact`, in which an enlisted database does not join by itself."""
 
-    def __init__(self, outer: Place) -> None:
+    def __init__(self, outer: Place, transaction_id: str) -> None:
         super().__init__(current_run())
+        self.transaction_id = transaction_id
         self.outer = outer
         self.is_over = False
         # The ORM's objects that this run has made or loaded, or None if a repeat does not meet any other.
@@ -112,7 +113,8 @@ class ReadOnlyCall:
         self.refusal = NemconError(
             "INVALID_REQUEST",
             "This call is made within a transaction, and has no ticket, so it would commit alone. "
-            "Send it to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none.",
+            "Name this service in the caller's services or NEMCON_SERVICES, send the call to a --call port of the "
+            "caller's sidecar, or give it the header Nemcon-Context: none.",
         )
         return self.refusal
 
@@ -241,12 +243,12 @@ def bind[**P, T](job: Callable[P, T]) -> Callable[P, T]:
 
 
 @contextmanager
-def client_attempt(lasting: list[str]) -> Iterator[None]:
+def client_attempt(transaction_id: str, lasting: list[str]) -> Iterator[None]:
     """
     Adds to `lasting` what the block has done that no rollback undoes.
     Within a request that has a ticket, statements go on joining that request.
     """
-    attempt = ClientAttempt(place.get())
+    attempt = ClientAttempt(place.get(), transaction_id)
     run = current_request() or attempt
     earlier = len(run.lasting)
     try:
@@ -270,11 +272,13 @@ def after_decision(work: Callable[[Outcome], object]) -> None:
     run_after_decision(work, "committed")
 
 
-def run_after_decision(work: Callable[[Outcome], object], outcome: Outcome) -> None:
+def run_after_decision(work: Callable[[Outcome], object], outcome: Outcome, transaction: str = "") -> None:
     try:
         finished(work(outcome))
     except Exception as error:
-        warn("NEMCON_AFTER_DECISION", f"The work of after_decision has failed: {error!r}", error)
+        warn(
+            "NEMCON_AFTER_DECISION", f"The work of after_decision has failed: {error!r}", error, transaction=transaction
+        )
 
 
 def set_rollback_only() -> None:

@@ -17,6 +17,8 @@ UNKNOWN = 'The outcome of a part is lost. Its hooks do not run, and other work i
 
 class Decision:
     def __init__(self, source: Source) -> None:
+        # Its id, for the log.
+        self.transaction = ""
         self._source = source
         self._is_closed = False
         self._prepared: int | Callable[[], str | None] | None = None
@@ -54,7 +56,8 @@ class Decision:
         if works or hooks:
             with without_context():
                 self._source.run_later(
-                    self.wait, lambda outcome: _run(outcome, works, [] if outcome == "unknown" else hooks)
+                    self.wait,
+                    lambda outcome: _run(self.transaction, outcome, works, [] if outcome == "unknown" else hooks),
                 )
 
     def wait(self) -> Outcome:
@@ -67,23 +70,28 @@ class Decision:
         with without_context(), connection.kept_open():
             while self._outcome is None:
                 if next(attempts) > DELAYED_S:
-                    warn("NEMCON_DECISION_DELAYED", DELAYED)
+                    warn("NEMCON_DECISION_DELAYED", DELAYED, transaction=self.transaction)
                 with suppress(Exception):
                     status = prepared() if callable(prepared) else connection.scalar(f"SELECT txid_status({prepared})")
                     if status in ("committed", "aborted"):
                         self._outcome = cast(Outcome, status)
                     elif status == "unknown":
-                        warn("NEMCON_DECISION_UNKNOWN", UNKNOWN)
+                        warn("NEMCON_DECISION_UNKNOWN", UNKNOWN, transaction=self.transaction)
                         self._outcome = "unknown"
         return self._outcome
 
 
-def _run(outcome: Outcome, works: list[Callable[[Outcome], object]], hooks: list[Callable[[Outcome], object]]) -> None:
+def _run(
+    transaction: str,
+    outcome: Outcome,
+    works: list[Callable[[Outcome], object]],
+    hooks: list[Callable[[Outcome], object]],
+) -> None:
     """The works come first, since they release locks that a hook may take."""
     for work in works:
-        run_after_decision(work, outcome)
+        run_after_decision(work, outcome, transaction)
     for hook in hooks:
         try:
             hook(outcome)
         except Exception:
-            log.exception("A hook of after_commit or on_abort has failed.")
+            log.exception("A hook of after_commit or on_abort has failed.", extra={"transaction": transaction})

@@ -16,7 +16,7 @@ ACCEPT_S = 5.0
 PROXY_WAIT_S = 5.0
 
 
-def follow_response(url: str, context: str, work: Callable[[str], object]) -> None:
+def follow_response(url: str, context: str, transaction: str, work: Callable[[str], object]) -> None:
     """
     To be called before the response is sent. Runs `work` in a thread, with `committed`, `aborted` or `discarded`,
     while the proxy waits. It does not run if the sidecar has not begun the transaction, or has died.
@@ -36,13 +36,13 @@ def follow_response(url: str, context: str, work: Callable[[str], object]) -> No
         return
     socket.settimeout(None)
     with without_context():
-        threading.Thread(target=_await_fate, args=(response, work), name="nemcon", daemon=True).start()
+        threading.Thread(target=_await_fate, args=(response, transaction, work), name="nemcon", daemon=True).start()
 
 
-def _await_fate(response: HTTPResponse, work: Callable[[str], object]) -> None:
+def _await_fate(response: HTTPResponse, transaction: str, work: Callable[[str], object]) -> None:
     with closing(response):
         try:
             if fate := response.readline().decode().strip():
                 work(fate)
         except Exception:
-            log.exception("The work that follows a response has failed.")
+            log.exception("The work that follows a response has failed.", extra={"transaction": transaction})

@@ -27,6 +27,10 @@ def asgi_header(request: Any, wanted: bytes) -> str | None:
     return ",".join(values) if values else None
 
 
+def wsgi_path(environ: dict[str, Any]) -> str:
+    return quote(environ.get("SCRIPT_NAME", "") + environ.get("PATH_INFO", ""), encoding="latin-1", errors="replace")
+
+
 def incomplete() -> Refusal:
     return Refusal(500, "INVALID_REQUEST", "The body was cut off, or read before nemcon's middleware.")
 
@@ -40,7 +44,7 @@ def answer_wsgi(source: Source, environ: dict[str, Any], handle: Callable[[Scope
         keyed = KeyedRequest(source, environ["HTTP_IDEMPOTENCY_KEY"], user)
         body = _wsgi_body(keyed, environ)
         environ["wsgi.input"] = BytesIO(body)
-        path = quote(environ.get("SCRIPT_NAME", "") + environ.get("PATH_INFO", ""), encoding="latin-1")
+        path = wsgi_path(environ)
         query = environ.get("QUERY_STRING", "")
         fingerprint = fingerprint_of(environ["REQUEST_METHOD"], path, query, environ.get("CONTENT_TYPE", ""), body)
         return keyed.answer(fingerprint, handle)

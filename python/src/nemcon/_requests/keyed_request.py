@@ -15,6 +15,7 @@ from typing import Any
 
 from .._core.client import Transaction
 from .._core.context import current_attempt, without_context
+from .._core.exchange import Exchange, current_exchange
 from .._core.source import Source
 from .._core.statuses import may_write
 from .._core.warnings import warn
@@ -69,7 +70,7 @@ class KeyedRequest:
         assert source.options.idempotency is not None
         self.options = source.options.idempotency
         self._source = source
-        key = _key_in(header.strip())
+        self._clients_key = key = _key_in(header.strip())
         if user is None or user == "":
             raise Refusal(
                 401,
@@ -86,13 +87,19 @@ class KeyedRequest:
 
     def answer(self, fingerprint: str, handle: Callable[[Scope, str], Answer]) -> Answer:
         """`handle` runs the application in the scope with the ticket. It is called once at most."""
-        run = _Run(fingerprint, handle)
+        run = _Run(fingerprint, handle, current_exchange().for_middleware(self._clients_key))
         for number in range(LAST_ROUND + 1):
             run.is_last_round = number == LAST_ROUND
             try:
                 key = f"{self._key}:{number}"
                 stored = transact_own(
-                    self._source, run.work, self.options.timeout_s, key, run.refuse_rerun, self.options.shared
+                    self._source,
+                    run.work,
+                    self.options.timeout_s,
+                    key,
+                    run.refuse_rerun,
+                    self.options.shared,
+                    exchange=run.exchange,
                 )
             except _RolledBack:
                 return run.answer
@@ -100,7 +107,7 @@ class KeyedRequest:
                 raise run.refusal_for(error) from error
             if stored is run.value:
                 return run.answer
-            if stored != {"version": 1, "kind": "refused"}:
+            if _kind_of(stored) != "refused":
                 break
         return _replayed(stored, fingerprint)
 
@@ -114,10 +121,12 @@ def answer_atomically(source: Source, handle: Callable[[Scope, str], Answer]) ->
     """Runs a request without a key, for the option atomic_requests."""
     options = source.options.atomic_requests
     assert options is not None
-    run = _Run("", handle)
+    run = _Run("", handle, current_exchange().for_middleware())
     try:
         with suppress(_RolledBack), without_context():
-            transact_own(source, run.work, options.timeout_s, None, run.refuse_rerun, options.shared)
+            transact_own(
+                source, run.work, options.timeout_s, None, run.refuse_rerun, options.shared, exchange=run.exchange
+            )
     except NemconError as error:
         return run.refusal_for(error).answer
     return run.answer
@@ -128,7 +137,8 @@ class _Run:
 
     answer: Answer
 
-    def __init__(self, fingerprint: str, handle: Callable[[Scope, str], Answer]) -> None:
+    def __init__(self, fingerprint: str, handle: Callable[[Scope, str], Answer], exchange: Exchange) -> None:
+        self.exchange = exchange
         self.is_last_round = False
         self.value: dict[str, Any] = {}
         self._fingerprint = fingerprint
@@ -169,7 +179,8 @@ class _Run:
     def _to_store(self, scope: Scope, answer: Answer) -> dict[str, Any]:
         if answer.status in UNREPLAYED_STATUSES and not scope.outbox.has_sent and not self.is_last_round:
             return {"version": 1, "kind": "refused"}
-        head = {"version": 1, "request": self._fingerprint, "status": answer.status}
+        origin = {"key": self.exchange.key, "request": self.exchange.request}
+        head = {"version": 1, "origin": origin, "request": self._fingerprint, "status": answer.status}
         headers = [[name, value] for name, value in answer.headers if name.lower() not in UNSTORED_HEADERS]
         body = base64.b64encode(zlib.compress(answer.body)).decode()
         whole = {**head, "kind": "response", "headers": headers, "body": body}
@@ -180,7 +191,12 @@ class _Run:
 
     def refusal_for(self, error: NemconError) -> Refusal:
         """The callers are strangers, so the detail goes only to the log."""
-        warn("NEMCON_ROLLED_BACK", f"A request's own transaction has failed: {error}", cause=error.reason)
+        warn(
+            "NEMCON_ROLLED_BACK",
+            f"A request's own transaction has failed: {error}",
+            cause=error.reason,
+            transaction=self.exchange.transaction,
+        )
         if isinstance(error, OutcomeUnknown) and not self._fingerprint:
             return Refusal(504, error.reason, "It is not known whether the request was carried out.")
         if error.reason == "KEY_EXPIRED":
@@ -217,8 +233,12 @@ def fingerprint_of(method: str, path: str, query: str, content_type: str, body: 
     return sha256(f"{method} {target}\n".encode() + body).hexdigest()
 
 
+def _kind_of(stored: Any) -> object:
+    return stored.get("kind") if isinstance(stored, dict) and stored.get("version") == 1 else None
+
+
 def _replayed(stored: Any, fingerprint: str) -> Answer:
-    kind = stored.get("kind") if isinstance(stored, dict) and stored.get("version") == 1 else None
+    kind = _kind_of(stored)
     if kind not in ("response", "too-large"):
         raise Refusal(500, "INTERNAL", "This version of the service can't read what is stored for the key.")
     if stored["request"] != fingerprint:

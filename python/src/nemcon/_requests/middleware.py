@@ -19,6 +19,7 @@ from .._scope.caller import Caller
 from .._scope.scope import Scope
 from .keyed_middleware import answer_asgi, answer_atomic_asgi, answer_wsgi, asgi_header
 from .keyed_request import Answer, answer_atomically, is_atomic, is_keyed
+from .naming import asgi_exchange, naming_asgi, naming_wsgi, wsgi_exchange
 from .rendered_exceptions import watch_loaded_frameworks
 
 AsgiApp = Callable[[Any, Any, Any], Awaitable[None]]
@@ -134,6 +135,10 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
         if request["type"] == "lifespan":
             await app(request, lambda: _draining(source, receive), send)
             return
+        with asgi_exchange(request).serving():
+            await serve(request, receive, naming_asgi(request, send))
+
+    async def serve(request: Any, receive: Any, send: Any) -> None:
         ticket = asgi_header(request, b"nemcon-ticket")
         accept = asgi_header(request, b"nemcon-accept")
         if accept is not None:
@@ -225,6 +230,11 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
     watch_loaded_frameworks()
 
     def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
+        exchange = wsgi_exchange(environ)
+        with exchange.serving():
+            return serve(environ, naming_wsgi(exchange, start_response))
+
+    def serve(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         ticket = environ.get("HTTP_NEMCON_TICKET")
         accept = take_accept(environ)
         method = environ.get("REQUEST_METHOD", "GET")

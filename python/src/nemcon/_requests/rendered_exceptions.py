@@ -8,6 +8,7 @@ from importlib import import_module
 from typing import Any
 
 from .._scope.scope import current_scope
+from .naming import name_in_starlettes_error_page
 
 
 def note_exception() -> None:
@@ -33,6 +34,7 @@ def watch_loaded_frameworks() -> None:
     # With lazy imports, only the top module of a framework is sure to be loaded.
     if "starlette" in sys.modules:
         _watch_starlette()
+        name_in_starlettes_error_page()
 
 
 @functools.cache

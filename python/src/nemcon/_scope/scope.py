@@ -12,7 +12,7 @@ from .._core.lazy import finished
 from .._core.response import has_graphql_errors, response_of
 from .._core.source import OTHER_COORDINATOR, Source
 from .._core.statuses import counted_status, is_failure
-from .._core.warnings import log, warn
+from .._core.warnings import id_for_log, log, warn
 from .._effects.claims import Effect, Effects
 from .._effects.decision import Decision
 from .._effects.outbox import Outbox
@@ -25,6 +25,7 @@ from .._errors import (
     database_failure,
     is_cancellation,
     is_shared,
+    name_transaction,
     printable,
 )
 from .._gate.waiting import is_on_event_loop
@@ -100,12 +101,13 @@ class Scope(JoinedRequest):
         """Makes the request fail with its first cause, even if the application catches the returned error."""
         if self.failure is None and not self.is_answered:
             self.failure = failure
+            name_transaction(failure, id_for_log(self.transaction_id))
             text = f"{self._title} is rolled back: {failure}"
             is_rerun = isinstance(failure, Unseen) and self.source.can_share
             if failure.reason == "CONFLICT" or is_cancellation(failure) or is_rerun:
-                log.debug("%s", text, exc_info=failure.__cause__)
+                log.debug("%s", text, exc_info=failure.__cause__, extra={"transaction": self.transaction_id})
             else:
-                warn("NEMCON_ROLLED_BACK", text, failure.__cause__, cause=failure.reason)
+                warn("NEMCON_ROLLED_BACK", text, failure.__cause__, failure.reason, self.transaction_id)
         return failure
 
     def refuse(self, detail: str) -> NemconError:
@@ -177,6 +179,7 @@ class Scope(JoinedRequest):
     def _new_place(self, ticket: str | None) -> ScopePlace:
         self.outbox.ticket = checked_ticket(ticket)
         self.transaction_id = self.outbox.ticket.partition("~")[0]
+        self._decision.transaction = self.transaction_id
         self._place = ScopePlace(self.source, self.transaction_id, self._call)
         self.progress = self._place.progress
         self.progress.is_keyed |= self._own is not None and self._own.transaction._progress.is_keyed

@@ -241,7 +241,12 @@ class Consumer:
         if handled.kind == "failed":
             first = messages[0]["position"]
             which = f"message {first}" if len(messages) == 1 else f"messages {first} to {messages[-1]['position']}"
-            warn("NEMCON_CONSUMER_FAILURE", f"{self._title} could not handle {which}: {handled.reason}", handled.error)
+            warn(
+                "NEMCON_CONSUMER_FAILURE",
+                f"{self._title} could not handle {which}: {handled.reason}",
+                handled.error,
+                transaction=handled.error.transaction if isinstance(handled.error, NemconError) else "",
+            )
         return handled
 
     def _record(self, operation: dict[str, Any]) -> Result | None:

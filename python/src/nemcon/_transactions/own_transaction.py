@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 
 from .._core.admission import Admission
 from .._core.client import Transaction, _Api, run_transaction
+from .._core.exchange import Exchange
 from .._core.lazy import evaluated, finished
 from .._core.source import Source
 from .._errors import NemconError, TransactionAborted, is_cancellation
@@ -37,6 +38,7 @@ def transact_own[T](
     before_join: Callable[[Transaction], object] | None = None,
     shared: Sequence[str] = (),
     always_repeats: bool = False,
+    exchange: Exchange | None = None,
 ) -> T:
     """With `always_repeats`, the work also runs again after it has done what no rollback undoes."""
     participant = participant_of(source)
@@ -70,4 +72,4 @@ def transact_own[T](
 
     admission = Admission(run, timeout_s, source, has_key=key is not None)
     api = _Api(source.options.url, timeout_s)
-    return run_transaction(api, admission, run, key, participant, shared, always_repeats)
+    return run_transaction(api, admission, run, key, participant, shared, always_repeats, exchange)
