@@ -2,6 +2,7 @@
 
 import type { MessageHandler, Transacted, Transaction, TransactOptions } from "../../../client/index.ts";
 import { checkFunction } from "../../../runtime/errors/index.ts";
+import { idForLog } from "../../warnings.ts";
 import { ticketIn, type TicketHeader } from "../../tickets.ts";
 import { atomic, type AtomicOptions } from "../transactions/atomic.ts";
 import { answerClientCalls } from "../transactions/client-calls.ts";
@@ -123,7 +124,7 @@ export function serviceOf(pool: EnlistedPool): Service {
     atomic: (work, options) => atomic(pool, work, options),
     send: (topic, body, options) => send(pool, topic, body, options),
     consume: (topic, options, handler) => consume(pool, topic, options, handler),
-    transactionId: () => currentScope()?.transactionId ?? null,
+    transactionId: () => idForLog(currentScope()?.transactionId),
     setRollbackOnly: () => currentScope()?.setRollbackOnly(),
     drain: () => drain(pool),
     metrics: () => gateMetrics(pool.gate),

@@ -2,7 +2,15 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
+import type { RequestOrigin } from "../../../runtime/values/index.ts";
 import type { TransactionScope } from "./scope-ports.ts";
+
+/** An HTTP request without a ticket, whose response names the last transaction that its code has begun. */
+export interface ServedRequest {
+  /** @returns null: the request has been answered */
+  origin(): RequestOrigin | null;
+  noteTransaction(transaction: string): void;
+}
 
 /** Work that is meant to commit by itself. Only the option `strict` tells it from work that has lost its request. */
 export interface Unjoined {
@@ -10,6 +18,7 @@ export interface Unjoined {
   isOver: boolean;
   /** Only in a request without a ticket: the connections on which it has a transaction open. */
   readonly openTransactions?: Set<object>;
+  readonly served?: ServedRequest | undefined;
   /** The scope that has started it, and may be waiting for it. */
   readonly parent?: WeakRef<TransactionScope> | undefined;
 }
@@ -36,6 +45,11 @@ export function enclosingScope(): TransactionScope | undefined {
   return context?.kind === "scope" ? context : context?.parent?.deref();
 }
 
+export function servedRequest(): ServedRequest | undefined {
+  const context = storage.getStore();
+  return context?.kind === "unjoined" ? context.served : undefined;
+}
+
 export function within<T>(context: WorkContext, work: () => T): T {
   return storage.run(context, work);
 }
@@ -48,7 +62,10 @@ export function withoutContext<T>(work: () => T): T {
 /** For work that is meant to commit by itself, which the option `strict` allows. */
 export function unjoined<T>(work: () => T | PromiseLike<T>): Promise<T> {
   const scope = enclosingScope();
-  return awaitedWithin({ kind: "unjoined", isOver: false, parent: scope && new WeakRef(scope) }, work);
+  return awaitedWithin(
+    { kind: "unjoined", isOver: false, parent: scope && new WeakRef(scope), served: servedRequest() },
+    work,
+  );
 }
 
 /** The queries of Prisma, Knex and Drizzle start only when they are awaited, so that happens within the context. */

@@ -7,6 +7,8 @@ import { NemconError } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
 
 export interface DecisionSource {
+  /** Its id, for warnings. */
+  readonly transaction: string;
   /** @returns whether the transaction has committed; null: it is undecided */
   ask(): Promise<boolean | null>;
   /** Whether a later question would fail too. */
@@ -26,7 +28,12 @@ export async function pollDecision(source: DecisionSource): Promise<boolean> {
       if (hasCommitted !== null) return hasCommitted;
     } catch (thrown) {
       if (source.isPermanent(thrown)) throw thrown;
-      warnOnce("NEMCON_DECISION_DELAYED", `Work keeps waiting for its transaction's decision: ${String(thrown)}`);
+      warnOnce(
+        "NEMCON_DECISION_DELAYED",
+        `Work keeps waiting for its transaction's decision: ${String(thrown)}`,
+        "",
+        source.transaction,
+      );
     }
     await delay(pauseMs);
   }
@@ -35,6 +42,7 @@ export async function pollDecision(source: DecisionSource): Promise<boolean> {
 /** The coordinator reports `committing` until the participants have applied the commit. */
 export function decisionAtCoordinator(client: Client, transaction: string): Promise<boolean> {
   return pollDecision({
+    transaction,
     ask: async () => {
       const { state } = await client.transaction(transaction);
       if (state === "heuristic" || state === "forgotten")

@@ -30,7 +30,7 @@ export const BAD_TICKET = responseOf(
 );
 
 export const PAST_PROXY_DETAIL =
-  "This call is made within a transaction, and has no ticket, so it would commit alone. Send it to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none.";
+  "This call is made within a transaction, and has no ticket, so it would commit alone. Name this service in the caller's services or NEMCON_SERVICES, send the call to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none.";
 
 /** For a request that writes, and has the context of a proxy's transaction without a ticket. */
 export const PAST_PROXY = responseOf(500, "INVALID_REQUEST", PAST_PROXY_DETAIL);
@@ -51,10 +51,10 @@ export function isUnknownTicket(reason: string): boolean {
   return OF_UNKNOWN_TICKET.has(reason);
 }
 
-export function failureResponse(failure: unknown): FailureResponse {
+export function failureResponse(failure: unknown, transaction = ""): FailureResponse {
   const [reason, detail] = causeOf(failure);
   if (reason !== "CONFLICT" && reason !== "TICKET_REFUSED" && !isCancelled(failure))
-    warnOnce("NEMCON_ROLLED_BACK", `A joined request was rolled back: ${String(failure)}`, reason);
+    warnOnce("NEMCON_ROLLED_BACK", `A joined request was rolled back: ${String(failure)}`, reason, transaction);
   if (!isUnverified(failure)) return responseOf(500, reason, detail);
   if (isUnknownTicket(reason)) return BAD_TICKET;
   return responseOf(500, reason, "The service could not check the ticket. Its log has the error.");

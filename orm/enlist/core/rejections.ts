@@ -37,6 +37,8 @@ function wrapEmit(): () => boolean {
     warnOnce(
       "NEMCON_UNAWAITED",
       `Work has failed with its transaction, and nobody has handled that: ${textOf(event[1])}`,
+      "",
+      currentScope()?.transactionId,
     );
     return true;
   };

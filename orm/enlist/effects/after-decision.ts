@@ -59,7 +59,7 @@ function follow(
     try {
       await work(scope === undefined ? "committed" : await outcomeOf(scope, name));
     } catch (thrown) {
-      warnOnce("NEMCON_AFTER_DECISION", `The work of ${name} has failed: ${String(thrown)}`);
+      warnOnce("NEMCON_AFTER_DECISION", `The work of ${name} has failed: ${String(thrown)}`, "", scope?.transactionId);
     }
   });
   return delayShutdown(pool, running);

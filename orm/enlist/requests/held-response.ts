@@ -91,12 +91,7 @@ export class HeldResponse {
   send(added: Readonly<Record<string, string>> = {}): void {
     const { response } = this;
     const head = this.calls.find(([method]) => method === "writeHead")?.[1];
-    for (const header of Object.entries(added)) {
-      // Beside other headers, Node would keep only one value for each name of a list.
-      const list: unknown = head?.at(-1);
-      if (Array.isArray(list)) head?.splice(-1, 1, [...list.flat(Array.isArray(list[0]) ? 1 : 0), ...header]);
-      else this.call("setHeader", header);
-    }
+    for (const header of Object.entries(added)) addToHead(head ?? [], header, () => this.call("setHeader", header));
     this.state = "sent";
     response[HOLDER] = null;
     response.statusCode = this.status ?? response.statusCode;
@@ -218,4 +213,11 @@ export class HeldResponse {
 
 function linesOf(name: string, value: unknown): HeaderList {
   return [value].flat().map((each) => [name.toLowerCase(), String(each)]);
+}
+
+/** Beside other headers, Node would keep only one value for each name of a list. @param head the arguments of `writeHead` */
+export function addToHead(head: unknown[], header: [string, string], set: (header: [string, string]) => unknown): void {
+  const list: unknown = head.at(-1);
+  if (Array.isArray(list)) head.splice(-1, 1, [...list.flat(Array.isArray(list[0]) ? 1 : 0), ...header]);
+  else set(header);
 }

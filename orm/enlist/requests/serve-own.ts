@@ -35,7 +35,7 @@ export async function serveOwnNode(
 ): Promise<void> {
   const { request, response, subject } = exchange;
   const earlierHeaders = response.getHeaders();
-  const run: { held?: HeldResponse } = {};
+  const run: { held?: HeldResponse; transaction: string } = { transaction: "" };
   const answer = await answerOf({
     subject,
     header: String(request.headers[KEY_HEADER]),
@@ -48,13 +48,14 @@ export async function serveOwnNode(
       new Promise((resolve, reject) => {
         if (isGone(exchange)) throw callerGone();
         hideDisconnect(request, response);
-        response.setHeader(TRANSACTION_HEADER, scope.transactionId);
+        run.transaction = scope.transactionId;
         run.held = hold(scope, exchange, (ended) => resolve(withoutHeaders(ended, earlierHeaders)), reject);
         void runHandler(scope, next);
       }),
   });
   if (answer === "exempt") return servePlain();
-  if (answer === "held") return run.held?.send();
+  // Koa's error page would remove a header that is set earlier.
+  if (answer === "held") return run.held?.send({ [TRANSACTION_HEADER]: run.transaction });
   const headers = byName(answer.headers);
   if (run.held !== undefined) return run.held.replace({ ...answer, headers: { ...earlierHeaders, ...headers } });
   response.statusCode = answer.status;

@@ -71,7 +71,7 @@ export class ResponseVerdict {
 
   /** What a caller with a ticket gets in place of the handler's response. */
   replacement(failure: unknown): FailureResponse {
-    const response = failureResponse(failure);
+    const response = failureResponse(failure, this.scope.transactionId);
     return { ...response, headers: { ...response.headers, ...this.onceHeader } };
   }
 

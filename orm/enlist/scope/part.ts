@@ -158,7 +158,8 @@ export class PoolPart {
         if (own === null) throw this.refuse("A savepoint outside a transaction is refused: send BEGIN first.");
         return this.savepoint(statement, own);
       case "write":
-        if (facts.verb === "CREATE" || facts.verb === "ALTER") warnOnce("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE);
+        if (facts.verb === "CREATE" || facts.verb === "ALTER")
+          warnOnce("NEMCON_SCHEMA_CHANGE", SCHEMA_CHANGE, "", this.scope.transactionId);
         break;
       case "read":
         break;

@@ -33,8 +33,9 @@ export class PgDecisions {
   }
 
   /** Waits until the decision is applied. @param number the part's `txid_current()` */
-  hasCommitted(number: string): Promise<boolean> {
+  hasCommitted(number: string, transaction: string): Promise<boolean> {
     return pollDecision({
+      transaction,
       ask: async () => {
         const status = await this.askInTurn(number);
         return status === "in progress" ? null : status === "committed";

@@ -59,6 +59,8 @@ export class OverlappedPrepares {
           warnOnce(
             "NEMCON_LATE_FAILURE",
             `A request's PREPARE has failed after its response. ${effect} The cause: ${thrown.message}`,
+            "",
+            scope.transactionId,
           );
         return thrown;
       },

@@ -96,12 +96,13 @@ export class XaParts implements EnlistedPool {
       listed: new Set(listed.split("\n")),
       hasGuard: this.options.guard ?? true,
       end: () => (scope.failure === null ? run(last).then(() => give(false), failing(failureOfLast)) : rollBack()),
-      hasCommitted: () => this.hasCommitted(outcome),
+      hasCommitted: () => this.hasCommitted(outcome, scope.transactionId),
     });
   }
 
-  private hasCommitted(outcome: string): Promise<boolean> {
+  private hasCommitted(outcome: string, transaction: string): Promise<boolean> {
     return pollDecision({
+      transaction,
       ask: async () => {
         const answer = this.lastQuestion.then(() => this.ask(outcome));
         this.lastQuestion = answer.catch(() => undefined);

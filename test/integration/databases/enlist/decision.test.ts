@@ -41,7 +41,8 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     };
     skipPauses();
     const warnings = watchWarnings();
-    expect(await new PgDecisions({ take, give: () => undefined }).hasCommitted(number)).toBe(told);
-    expect(warnings()).toEqual([expect.stringContaining("NEMCON_DECISION_DELAYED")]);
+    const decisions = new PgDecisions({ take, give: () => undefined });
+    expect(await decisions.hasCommitted(number, "c.0001.00000001")).toBe(told);
+    expect(warnings()).toEqual([expect.stringMatching(/^NEMCON_DECISION_DELAYED .*c\.0001\.00000001/)]);
   });
 });

@@ -239,6 +239,65 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     }
   });
 
+  const TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736";
+  const traced = { path: "/?token=secret", headers: { traceparent: `00-${TRACE_ID}-00f067aa0ba902b7-01` } };
+  const idOf = (response: Response) => response.headers.get("nemcon-transaction");
+
+  test.for(
+    ["Express", "Fastify", "Koa", "Hono"].flatMap(
+      (name) =>
+        [
+          [name, "keyed"],
+          [name, "plain"],
+        ] as const,
+    ),
+  )("on %s each response to a %s request names its transaction, and that its request", async ([name, kind]) => {
+    const { service, put, coordinatorUrl } = open(kind === "keyed" ? {} : { idempotency: { user: () => false } });
+    const begun: (string | null)[] = [];
+    const work = async () => {
+      await put("a");
+      if (begun.push(service.transactionId()) === 1) throw new Error("The first run fails.");
+    };
+    const { send, key } = caller(
+      await frameworks[name]!(service, async () => {
+        await (kind === "keyed" ? work() : service.transact(work, { key }));
+        return "done";
+      }),
+    );
+    const responses = [await send(traced), await send(traced), await send(traced)];
+    expect(responses.map((each) => [each.status, idOf(each)])).toEqual([
+      [500, begun[0]],
+      [201, begun[1]],
+      [201, begun[1]],
+    ]);
+    for (const id of begun)
+      expect(await (await fetch(`${coordinatorUrl}/v1/cluster/transactions/${id}`)).json()).toMatchObject({
+        request: "POST /",
+        traceId: TRACE_ID,
+      });
+  });
+
+  test("a transaction's header keeps a list of headers whole, and fails no response that has left", async () => {
+    const { service, put } = open({ idempotency: { user: () => false } });
+    const url = await serve(service, async (request, response) => {
+      if (request.url === "/late") response.writeHead(200).write("early ");
+      const { kind } = await service.outside(() => service.transact(() => put(request.url!)));
+      if (!response.headersSent) response.writeHead(200, ["set-cookie", "a=1", "set-cookie", "b=2"]);
+      response.end(kind);
+    });
+    const { send, post } = caller(url);
+    const response = await send();
+    expect([response.headers.getSetCookie(), idOf(response)]).toEqual([["a=1", "b=2"], expect.any(String)]);
+    expect(await post({ path: "/late" })).toBe("200 early committed");
+  });
+
+  test("a warning has the id of its transaction", async () => {
+    const { service, warnings } = open();
+    const { transaction } = await service.transact(() => service.afterCommit(() => Promise.reject(new Error("late"))));
+    await service.drain();
+    expect(warnings()).toEqual([expect.stringContaining(`late (transaction ${transaction})`)]);
+  });
+
   test("a keyed run commits without the ticket that was brought for it", async () => {
     const { service, put } = open();
     for (const work of [() => put("a"), () => 1])
