@@ -248,11 +248,12 @@ export async function printParked(
   }
   if (output.json)
     output.document({
-      parked: parked.map(({ isAgain, atMs, body, ...message }) => ({
+      parked: parked.map(({ isAgain, hasRetryFailed, atMs, body, ...message }) => ({
         ...message,
         body: parseJson(body),
         at: new Date(atMs).toISOString(),
         again: isAgain,
+        retryFailed: hasRetryFailed,
       })),
     });
   else if (parked.length === 0) {
@@ -265,12 +266,12 @@ export async function printParked(
     output.answer(
       table(
         ["POSITION", "CONSUMER", "KEY", "BODY", "REASON"],
-        parked.map(({ position, consumer: name, key, body, reason, isAgain }) => [
+        parked.map(({ position, consumer: name, key, body, reason, isAgain, hasRetryFailed }) => [
           String(position),
           name,
           key || "-",
           body,
-          `${reason}${isAgain ? " (to be tried again)" : ""}`,
+          `${reason}${isAgain ? " (to be tried again)" : ""}${hasRetryFailed ? " (its retry has failed)" : ""}`,
         ]),
       ),
     );

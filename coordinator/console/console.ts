@@ -29,7 +29,7 @@ export interface ClusterConsoleOptions {
   readonly host: Pick<NodeHost, "node" | "address" | "callers" | "log">;
   readonly nodes: ClusterNodes;
   readonly transactions: Pick<TransactionService, "submit">;
-  readonly messages: Pick<MessageService, "parked">;
+  readonly messages: Pick<MessageService, "parked" | "topics">;
 }
 
 interface Found {
@@ -179,8 +179,11 @@ export class ClusterConsole implements ConsoleService {
     }
   }
 
-  async parked(caller: Caller, { participant, topic, consumer }: ConsumerPlace, after: number): Promise<ParkedView> {
+  /** @throws NemconError UNKNOWN_CONSUMER */
+  async parked(caller: Caller, place: ConsumerPlace, after: number): Promise<ParkedView> {
+    const { participant, topic, consumer } = place;
     const all = await this.options.messages.parked(caller, participant, topic, consumer, { consumer, position: after });
+    if (all.length === 0) await this.checkConsumer(caller, place);
     const page = all.slice(0, PARKED_ON_PAGE);
     const last = page.at(-1)?.position ?? 0;
     // The participant cuts a page of large messages short.
@@ -189,13 +192,30 @@ export class ClusterConsole implements ConsoleService {
         ? all
         : await this.options.messages.parked(caller, participant, topic, consumer, { consumer, position: last });
     return {
-      messages: page.map(({ position, key, transaction, atMs, reason, isAgain: again }) => {
-        return { position, key, transaction, committedAt: new Date(atMs).toISOString(), reason, again };
+      messages: page.map(({ position, key, transaction, atMs, reason, isAgain: again, hasRetryFailed }) => {
+        return {
+          position,
+          key,
+          transaction,
+          committedAt: new Date(atMs).toISOString(),
+          reason,
+          again,
+          retryFailed: hasRetryFailed,
+        };
       }),
       next: more.length > 0 ? last : 0,
       risks: PARKED_RISKS,
       mayOperate: this.mayOperate(caller),
     };
+  }
+
+  private async checkConsumer(caller: Caller, { participant, topic, consumer }: ConsumerPlace): Promise<void> {
+    const [status] = await this.options.messages.topics(caller, participant, topic);
+    if (status?.consumers.some((each) => each.consumer === consumer) === true) return;
+    throw new NemconError(
+      "UNKNOWN_CONSUMER",
+      `There is no such consumer: ${topic} at ${participant} has none named ${consumer}.`,
+    );
   }
 
   /** As `nemcon messages --retry` and `--drop`, it is a transaction. */

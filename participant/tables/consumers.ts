@@ -78,7 +78,7 @@ export class ConsumerWork {
     if (known === null)
       return { reason: "CURSOR_MOVED", detail: `${consumer} has no parked message ${position} of ${topic} any more.` };
     if (state !== "done") {
-      const again = state === "again" ? 1 : 0;
+      const again = state === "again" ? 1 : 2;
       this.rows.put("parked", key, { ...known, reason: state === "failed" ? reason : known.reason, again });
     } else if (this.isPassed(key, known.key)) this.rows.put("parked", key, null);
     else {

@@ -32,7 +32,7 @@ export const ownTables = {
     key: { topic: "text", consumer: "text", lane: "integer" },
     values: { position: "integer", failures: "integer" },
   },
-  /** Messages that a consumer could not handle. again: 1 if a worker is to get it once more. */
+  /** Messages that a consumer could not handle. again: 1 if a worker is to get it once more, 2 if that has failed, and otherwise 0. */
   parked: {
     key: { topic: "text", consumer: "text", position: "integer" },
     values: { key: "text", body: "text", transaction: "text", atMs: "integer", reason: "text", again: "integer" },

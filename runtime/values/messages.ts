@@ -107,6 +107,8 @@ export interface ParkedMessage extends StoredMessage {
   readonly reason: string;
   /** Whether a worker is to get it once more. */
   readonly isAgain: boolean;
+  /** Whether its latest retry has failed, with `reason`. */
+  readonly hasRetryFailed: boolean;
 }
 
 /** A worker works on its busy lanes alone: others get at once what else it was given and has not taken. */

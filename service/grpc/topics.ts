@@ -82,12 +82,18 @@ export function parkedPlaceFromProto(request: {
 
 export function parkedToProto(parked: readonly ParkedMessage[]): proto.ListParkedResponse {
   return {
-    messages: parked.map(({ consumer, reason, isAgain: again, ...message }) => ({ consumer, message, reason, again })),
+    messages: parked.map(({ consumer, reason, isAgain: again, hasRetryFailed: retryFailed, ...message }) => ({
+      consumer,
+      message,
+      reason,
+      again,
+      retryFailed,
+    })),
   };
 }
 
 export function parkedFromProto({ messages }: proto.ListParkedResponse__Output): ParkedMessage[] {
-  return messages.flatMap(({ consumer, message, reason, again }) =>
-    message === null ? [] : { ...messageFrom(message), consumer, reason, isAgain: again },
+  return messages.flatMap(({ consumer, message, reason, again, retryFailed }) =>
+    message === null ? [] : { ...messageFrom(message), consumer, reason, isAgain: again, hasRetryFailed: retryFailed },
   );
 }

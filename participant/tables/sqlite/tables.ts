@@ -174,14 +174,14 @@ export class SqliteTables implements StoredTables {
     const sql = `SELECT consumer, position, key, body, "transaction", "atMs", reason, again FROM main.nemcon_parked
       WHERE topic = ? AND (consumer, position) > (?, ?) AND ? IN ('', consumer) ORDER BY consumer, position`;
     const rows = this.database
-      .prepare<unknown[], Omit<ParkedMessage, "isAgain"> & { readonly again: number }>(sql)
+      .prepare<unknown[], Omit<ParkedMessage, "isAgain" | "hasRetryFailed"> & { readonly again: number }>(sql)
       .iterate(topic, after.consumer, after.position, consumer);
     const page: ParkedMessage[] = [];
     let bytes = 0;
     for (const { again, ...message } of rows) {
       bytes += sizeOfMessage(message) + Buffer.byteLength(message.reason + message.consumer);
       if (page.length === limits.itemsPerPage || (page.length > 0 && bytes > limits.bytesPerPage)) break;
-      page.push({ ...message, isAgain: again === 1 });
+      page.push({ ...message, isAgain: again === 1, hasRetryFailed: again === 2 });
     }
     return page;
   }

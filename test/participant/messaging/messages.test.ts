@@ -262,6 +262,9 @@ describe("a message that fails", () => {
     shop.run([parked("failed")]);
     expect(bodies(await shop.read("orders", { consumer: "shipping" }))).toEqual([]);
     expect(shop.rows("SELECT reason FROM nemcon_parked")).toEqual([["failed"]]);
+    shop.crash();
+    expect(bodies(await shop.read("orders", { consumer: "shipping" }))).toEqual([]);
+    expect(shop.messaging.parked(lane)).toMatchObject([{ isAgain: false, hasRetryFailed: true }]);
     shop.run([parked("done")]);
     expect(shop.rows("SELECT * FROM nemcon_parked")).toEqual([]);
     expect(shop.run([parked("done")])).toBe("CURSOR_MOVED");

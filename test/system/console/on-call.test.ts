@@ -230,7 +230,7 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
         topic,
         { at: "bank-a", as: "mailer", attempts: 1, signal, onFailure: () => undefined, onNotice: () => undefined },
         async (messages) => {
-          if (!isMended) throw new Error(`no mailbox ${MARKUP}`);
+          if (!isMended) throw new Error(`no mailbox ${MARKUP}\n  at the post office`);
           handled.push(...messages.map(({ key }) => key));
         },
       );
@@ -249,7 +249,18 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     await click("link", "Open the parked messages");
     await row(`no mailbox ${MARKUP}`).first().waitFor();
     expect(await page.locator("main").innerText()).not.toContain("secret");
+    expect(await row("no mailbox").first().innerText()).toContain("\n  at the post office");
+    expect(await row("its retry has failed").count()).toBe(0);
+    await act("Retry 1", "A worker gets the message once more", "the mailbox may be back");
+    await row("waits for a worker").waitFor();
+    const pause = new AbortController();
+    const failingAgain = work(pause.signal);
+    await row("its retry has failed").getByRole("button", { name: "Retry 1" }).waitFor();
+    await row("Retry 3").waitFor();
+    pause.abort();
+    await failingAgain;
     await lookAt(page, "consumer");
+    await act("Retry 3", "A worker gets the message once more", "the mailbox is back");
     await act("Retry 1", "A worker gets the message once more", "the mailbox is back");
     await act("Drop 2", "can't be undone", "sent by post");
     expect(cluster.standbys[0]?.stderr).toMatch(
@@ -266,6 +277,39 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
       await row("leader").waitFor();
       await lookAt(page, "messages");
     });
+    await isFine();
+  });
+
+  test("a page of parked messages that becomes empty leads to the one before, and an unknown consumer is named", async () => {
+    const [topic, count, stop] = ["letters", 101, new AbortController()];
+    await cluster.client.transact(async (tx) => {
+      for (let number = 0; number < count; number += 1) await tx.on("bank-a").send(topic, number, { key: "one" });
+    });
+    const quiet = { onFailure: () => undefined, onNotice: () => undefined };
+    const options = { at: "bank-a", as: "clerk", attempts: 1, signal: stop.signal, ...quiet };
+    const failing = cluster.client.consume(topic, options, () => Promise.reject(new Error("no address")));
+    const parked = async () => (await api.overview()).consumers.find((each) => each.topic === topic)?.parked;
+    await expect.poll(parked).toBe(count);
+    stop.abort();
+    await failing;
+
+    await page.goto(`${api.url}/#/consumer?at=bank-a&topic=${topic}&consumer=clerk`);
+    await click("link", "Later ones");
+    await row("Drop 51").waitFor();
+    await click("link", "Later ones");
+    await act("Drop 101", "can't be undone", "sent by post");
+    await row("Drop 51").waitFor();
+    await click("link", "Earlier ones");
+    await row("Drop 50").waitFor();
+
+    const forget = { forget: { topic, consumer: "clerk" } };
+    const forgotten = await cluster.client.submit({ branches: [{ participant: "bank-a", operations: [forget] }] });
+    expect(forgotten.kind).toBe("committed");
+    for (const query of [`topic=${topic}&consumer=clerk`, "topic=none&consumer=clerk"]) {
+      await page.goto(`${api.url}/#/consumer?at=bank-a&${query}`);
+      await page.getByRole("alert").getByText("no such consumer").waitFor();
+      expect(await page.locator("main").innerText()).not.toMatch(/Nothing is parked|Drop/);
+    }
     await isFine();
   });
 

@@ -1,6 +1,7 @@
 /** Topics, consumers and locks of all participants, and one consumer with its parked messages. */
 
 import { h, type ComponentChild } from "preact";
+import { useEffect } from "preact/hooks";
 import { durationText, numberText } from "../format.ts";
 import { useActs, type Acting } from "./act.ts";
 import { useAnswer, withQuery } from "./api.ts";
@@ -82,10 +83,22 @@ export function Messages(): ComponentChild {
   ];
 }
 
+/** The positions after which this page and those before it begin, the latest first. The first page has none. */
+function pagesOf({ after = "", earlier = "" }: Query): string[] {
+  return [after, ...earlier.split(",")].filter((position) => Number(position) > 0);
+}
+
+function pageHref(query: Query, [after = "", ...earlier]: readonly string[]): string {
+  return withQuery("#/consumer", { ...query, after, earlier: earlier.join(",") });
+}
+
 export function ConsumerPage({ query }: { readonly query: Query }): ComponentChild {
-  const { at: participant = "", topic = "", consumer = "" } = query;
+  const { at: participant = "", topic = "", consumer = "", after = "" } = query;
   const cluster = useAnswer<ClusterOverview>("/v1/cluster", EVERY_MS);
-  const parked = useAnswer<ParkedView>(withQuery("/v1/cluster/parked", query), EVERY_MS);
+  const parked = useAnswer<ParkedView>(
+    withQuery("/v1/cluster/parked", { at: participant, topic, consumer, after }),
+    EVERY_MS,
+  );
   const acting = useActs(() => {
     parked.askAgain();
     cluster.askAgain();
@@ -94,10 +107,17 @@ export function ConsumerPage({ query }: { readonly query: Query }): ComponentChi
   const own = cluster.answer?.consumers.filter((each) => consumerHref(each) === href) ?? [];
   const problems =
     cluster.answer?.problems.filter((each) => each.consumer !== null && consumerHref(each.consumer) === href) ?? [];
+  const [later, ...earlier] = pagesOf(query);
+  const isLeft = later !== undefined && parked.answer?.messages.length === 0;
+  const hrefBefore = pageHref(query, earlier);
+  useEffect(() => void (isLeft && location.replace(hrefBefore)), [isLeft, hrefBefore]);
+  // A consumer that was forgotten meanwhile has no messages to show, not even as out of date.
+  const shown =
+    isLeft || parked.failure?.reason === "UNKNOWN_CONSUMER" ? { ...parked, answer: null, answeredAt: null } : parked;
   return [
     h("h1", { tabIndex: -1 }, `The consumer ${consumer} of ${topic}`),
     acting.view,
-    answered(parked, (view, isStale) => [
+    answered(shown, (view, isStale) => [
       own.length > 0 && consumerTable(own),
       ...problems.map(({ title, why, next }) =>
         h("article", { class: "card bad" }, h("h2", {}, title), soft(why), steps(next)),
@@ -115,7 +135,7 @@ function parkedTable(
 ): ComponentChild {
   if (messages.length === 0) return h("p", {}, "Nothing is parked.");
   const { at: participant, topic, consumer } = query;
-  const rows = messages.map(({ position, key, transaction, committedAt, reason, again }) => {
+  const rows = messages.map(({ position, key, transaction, committedAt, reason, again, retryFailed }) => {
     const button = (act: "retry" | "drop", label: string): ComponentChild =>
       acting?.button({
         label: `${label} ${position}`,
@@ -136,13 +156,18 @@ function parkedTable(
       String(position),
       key,
       [timeText(committedAt), h("div", {}, transactionLink(transaction))],
-      reason,
+      [retryFailed && badge("its retry has failed", "bad"), h("div", { class: "verbatim" }, reason)],
       buttons,
     ] as const;
   });
+  const pages = pagesOf(query);
+  const links = [
+    pages.length > 0 && h("a", { href: pageHref(query, pages.slice(1)) }, "Earlier ones"),
+    next > 0 && h("a", { href: pageHref(query, [String(next), ...pages]) }, "Later ones"),
+  ];
   return [
     h(Table, { head: ["position", "key", "sent", "reason", "acts"], rows }),
-    next > 0 && h("p", {}, h("a", { href: withQuery("#/consumer", { ...query, after: String(next) }) }, "Later ones")),
+    links.some(Boolean) && h("p", { class: "buttons" }, ...links),
     soft(
       `Bodies are hidden: nemcon messages --parked shows them.${mayOperate ? "" : " A caller with the right operate can retry and drop messages here."}`,
     ),

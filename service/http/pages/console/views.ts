@@ -164,7 +164,15 @@ const transaction = listed.extend({
 
 const parked = z.object({
   messages: z.array(
-    z.object({ position: count, key: text, transaction: text, committedAt: text, reason: text, again: flag }),
+    z.object({
+      position: count,
+      key: text,
+      transaction: text,
+      committedAt: text,
+      reason: text,
+      again: flag,
+      retryFailed: flag.describe("Whether its latest retry has failed, with `reason`."),
+    }),
   ),
   next: count.describe("`after` of the next page; 0: there is none."),
   risks: z.object({ retry: text, drop: text }),
