@@ -29,6 +29,12 @@ export class DevBranches {
     return lists.flat();
   }
 
+  /** The open branches of one participant, whether or not the others answer. */
+  async openAt(participant: string): Promise<ListedBranch[]> {
+    const own = this.stubs.filter(({ name }) => name === participant);
+    return (await Promise.all(own.map(({ name, stub }) => listed(name, stub)))).flat();
+  }
+
   /** Asks again and again until `over` holds for the open branches. Returns false if it doesn't within `boundMs`. */
   async until(over: (open: readonly ListedBranch[]) => boolean, boundMs: number): Promise<boolean> {
     const endMs = performance.now() + boundMs;

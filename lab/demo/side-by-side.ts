@@ -7,7 +7,7 @@ import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { connect, TransactionAborted, type Client, type Transaction } from "../../client/index.ts";
-import type { BranchView, MessageView, ProtocolView, TransferRequest } from "../../service/http/index.ts";
+import type { MessageView, ProtocolView, TransferRequest } from "../../service/http/index.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { TRACED_AGAIN } from "../../runtime/node/index.ts";
@@ -20,6 +20,8 @@ import {
   type BreakableCluster,
   type DevLayout,
 } from "../cluster/index.ts";
+import { Followed } from "./followed.ts";
+import { stateOf, storyOf, whyNoMajority } from "./story.ts";
 
 /** How long a message takes that people are to follow, in milliseconds. */
 const SLOW_MS = 450;
@@ -35,26 +37,13 @@ const LOST_MS = 2_000;
 const LOOK_MS = 25;
 /** How long servers may take to begin their traces. */
 const TRACED_MS = 2_000;
-/** Messages of that kind tell the decision. */
-const DECISION = "decision";
+/** How often the participants are asked for their branches, in milliseconds. */
+const LIST_MS = 500;
 
-/** A transaction under one protocol, as its servers' traces tell of it. */
-interface Followed {
+interface Begun {
   readonly protocol: ProtocolName;
   readonly transaction: Transaction;
-  readonly locks: ReadonlyMap<string, readonly string[]>;
-  readonly events: TraceEvent[];
-  readonly states: Map<string, BranchView["state"]>;
-  /** The decision, and who told it first; null: nobody has. */
-  decided: { readonly by: string; readonly decision: string } | null;
-  beganMs: number;
-  endedMs: number | null;
-  diagram: string;
-  /** What the diagram shows. */
-  drawn: string;
 }
-
-type Begun = Pick<Followed, "protocol" | "transaction">;
 
 export class SideBySide {
   private readonly cluster: BreakableCluster;
@@ -70,6 +59,8 @@ export class SideBySide {
   private coordinator = "";
   /** Servers whose end is in the diagrams. */
   private readonly killed = new Set<string>();
+  /** The latest diagram of each transaction, and what it shows. */
+  private readonly diagrams = new WeakMap<Followed, { readonly drawn: string; readonly svg: string }>();
   private run = 0;
   private stopped = new AbortController();
 
@@ -99,7 +90,7 @@ export class SideBySide {
 
   /** Transactions of earlier runs that are still open. */
   unfinished(): string[] {
-    return this.earlier.filter(({ endedMs }) => endedMs === null).map(({ transaction }) => transaction.id);
+    return this.earlier.filter(({ endedMs }) => endedMs === null).map(({ transaction }) => transaction);
   }
 
   /**
@@ -125,36 +116,29 @@ export class SideBySide {
     this.cluster.delayMs = 0;
     // Servers that have just been started may not have linked again.
     await untilLinked(coordinator.address, this.participants, LINKED_MS);
-    this.earlier = [...this.earlier, ...this.followed].filter(({ endedMs }) => endedMs === null);
+    this.earlier = this.all.filter(({ endedMs }) => endedMs === null);
     this.followed = [];
     this.refused = [];
     this.coordinator = coordinator.name;
     this.run += 1;
     const client = connect(coordinator.address);
+    let transactions: readonly Transaction[];
     try {
       const { begun, refused } = await this.beginEach(client);
-      const transactions = begun.map(({ transaction }) => transaction);
+      transactions = begun.map(({ transaction }) => transaction);
       await this.trace(transactions);
       await Promise.all(transactions.map((transaction, index) => this.work(transaction, index)));
       // Other participants may be down. Without an answer it is only not shown what is locked.
       const open = await this.branches.open().catch(() => []);
       this.refused = refused;
-      this.followed = begun.map(({ protocol, transaction }) => ({
-        protocol,
-        transaction,
-        locks: new Map(
+      this.followed = begun.map(({ protocol, transaction: { id } }) => {
+        const locksAt = (participant: string): string[] =>
           open
-            .filter((branch) => branch.transaction === transaction.id)
-            .map((branch) => [branch.participant, branch.locks.flatMap((lock) => EXCLUSIVE.exec(lock)?.[1] ?? [])]),
-        ),
-        events: [],
-        states: new Map(this.participants.map((participant) => [participant, "working"])),
-        decided: null,
-        beganMs: 0,
-        endedMs: null,
-        diagram: "",
-        drawn: "",
-      }));
+            .filter((branch) => branch.transaction === id && branch.participant === participant)
+            .flatMap(({ locks }) => locks.flatMap((lock) => EXCLUSIVE.exec(lock)?.[1] ?? []));
+        const locks = new Map(this.participants.map((participant) => [participant, locksAt(participant)]));
+        return new Followed(protocol, id, coordinator.name, locks);
+      });
     } catch (thrown) {
       client.close();
       this.watch(false);
@@ -163,12 +147,8 @@ export class SideBySide {
     }
     this.cluster.delayMs = slow ? SLOW_MS : 0;
     if (stopCoordinator) this.cluster.delayTo(coordinator.name, HELD_VOTE_MS);
-    const beganMs = Date.now();
-    const ended = this.followed.map(async (each) => {
-      each.beganMs = beganMs;
-      // The page shows what the servers say: the client may be told less.
-      await each.transaction.commit({ timeoutMs: COMMIT_MS }).catch(() => undefined);
-    });
+    // The page shows what the servers say: the client may be told less.
+    const ended = transactions.map((each) => each.commit({ timeoutMs: COMMIT_MS }).catch(() => undefined));
     void Promise.all(ended).then(() => client.close());
     this.watch(stopCoordinator);
   }
@@ -186,7 +166,7 @@ export class SideBySide {
     const refused: ProtocolView[] = [];
     for (const protocol of names) {
       // The client would retry this refusal until its timeout, while the other protocols wait.
-      const noMajority = this.whyNoMajority(protocol);
+      const noMajority = whyNoMajority(protocol, this.cluster.servers());
       if (noMajority !== null) {
         refused.push(refusedView(protocol, noMajority));
         continue;
@@ -201,20 +181,14 @@ export class SideBySide {
     return { begun, refused };
   }
 
-  /** @returns null if the protocol has the acceptors that it needs */
-  private whyNoMajority(protocol: ProtocolName): string | null {
-    const { acceptors } = this.cluster.layout;
-    const left = acceptors.filter(({ name }) => this.cluster.isUsable(name));
-    if (machines[protocol].acceptor === null || left.length * 2 > acceptors.length) return null;
-    return `${left.length} of ${acceptors.length} acceptors can be reached, and a decision needs more than half of them.`;
-  }
-
   /** Follows the transactions from now on, with earlier ones that are open. */
   private watch(stopCoordinator: boolean): void {
     const stopped = new AbortController();
     this.stopped = stopped;
+    for (const participant of this.participants) void this.list(participant, stopped.signal);
     void this.follow(stopCoordinator, stopped.signal).finally(() => {
       if (stopped.signal.aborted) return;
+      stopped.abort();
       this.cluster.delayMs = 0;
       this.endTrace();
     });
@@ -274,25 +248,43 @@ export class SideBySide {
     this.tails.clear();
   }
 
-  /** Reads the traces until all branches have ended, and what follows that. */
+  private get all(): readonly Followed[] {
+    return [...this.earlier, ...this.followed];
+  }
+
+  /** Reads the traces until all transactions are over, however long that takes, and what follows that. */
   private async follow(stopCoordinator: boolean, signal: AbortSignal): Promise<void> {
     let mayStop = stopCoordinator;
-    let endMs = Date.now() + FOLLOWED_MS;
-    for (let isOver = false; !signal.aborted && Date.now() < endMs; await pause(LOOK_MS)) {
+    const slowUntilMs = Date.now() + SLOW_FOR_MS;
+    for (let endMs = Infinity; !signal.aborted && Date.now() < endMs; await pause(LOOK_MS)) {
       if (this.cluster.delayMs === SLOW_MS && !this.cluster.isUsable(this.coordinator))
         this.cluster.delayMs = SLOW_RECOVERY_MS;
+      if (this.cluster.delayMs > 0 && Date.now() > slowUntilMs) this.cluster.delayMs = 0;
       for (const event of this.news()) this.take(event);
       this.noteKills();
-      if (mayStop && this.followed.every(({ states }) => [...states.values()].every((state) => state === "prepared"))) {
+      if (mayStop && this.followed.every(({ branches }) => branches.every(({ state }) => state === "prepared"))) {
         mayStop = false;
         await this.cluster.act(this.coordinator, "stop");
         // Also ends the delay of the votes.
         if (!signal.aborted) this.cluster.delayMs = Math.min(this.cluster.delayMs, SLOW_RECOVERY_MS);
       }
-      if (isOver || [...this.earlier, ...this.followed].some(({ endedMs }) => endedMs === null)) continue;
-      isOver = true;
-      // Acknowledgements, and what acceptors are told.
-      endMs = Date.now() + AFTER_MS + 3 * this.cluster.delayMs;
+      // Acknowledgements follow the end, and what acceptors are told.
+      const afterMs = Date.now() + AFTER_MS + 3 * this.cluster.delayMs;
+      endMs = this.all.every(({ isOver }) => isOver) ? Math.min(endMs, afterMs) : Infinity;
+    }
+  }
+
+  /** Asks a participant again and again which branches it still has. */
+  private async list(participant: string, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const open = await this.branches.openAt(participant).catch(() => null);
+      if (open !== null && !signal.aborted) {
+        // A branch that has ended in the usual way is in the trace by now.
+        for (const event of this.news()) this.take(event);
+        for (const each of this.all)
+          if (!open.some(({ transaction }) => transaction === each.transaction)) each.takeAbsence(participant);
+      }
+      await pause(LIST_MS, undefined, { ref: false });
     }
   }
 
@@ -302,51 +294,32 @@ export class SideBySide {
       if (state !== "stopped") this.killed.delete(name);
       if (state !== "stopped" || this.killed.has(name)) continue;
       this.killed.add(name);
-      for (const { events } of this.followed) {
-        const lamport = events.findLast(({ node }) => node === name)?.lamport ?? 0;
-        events.push({ kind: "crash", why: "", node: name, host: name, lamport, incarnation: 0, atMs: Date.now() });
+      for (const each of this.all) {
+        const lamport = each.events.findLast(({ node }) => node === name)?.lamport ?? 0;
+        each.take({ kind: "crash", why: "", node: name, host: name, lamport, incarnation: 0, atMs: Date.now() });
       }
     }
   }
 
   private take(event: TraceEvent): void {
-    if (event.kind === "start" || event.kind === "crash") {
-      for (const each of this.followed) each.events.push(event);
-      return;
-    }
+    if (event.kind === "start" || event.kind === "crash") for (const each of this.all) each.take(event);
     if (!("transaction" in event)) return;
-    const all = [...this.followed, ...this.earlier];
-    const followed = all.find(({ transaction }) => transaction.id === event.transaction);
+    const followed = this.all.find(({ transaction }) => transaction === event.transaction);
     // The commit is what is compared, and not the work before it.
     if (followed === undefined || event.atMs < followed.beganMs) return;
-    followed.events.push(event);
-    if (event.kind === "send") {
-      const { kind, decision } = event.message;
-      if (kind === DECISION && typeof decision === "string") followed.decided ??= { by: event.node, decision };
+    followed.take(event);
+    if (event.kind === "send")
       this.sent({ protocol: event.protocol, from: event.node, to: event.to, ms: this.cluster.delayMs });
-    }
-    if (event.kind !== "step" || !followed.states.has(event.node)) return;
-    if (event.records.some(({ kind }) => kind === "prepare" || kind === "paxos-prepare"))
-      followed.states.set(event.node, "prepared");
-    // The end of the branch is recorded later where this participant has to tell others of the decision.
-    if (event.resource.includes("commit")) followed.states.set(event.node, "committed");
-    if (event.resource.includes("abort")) followed.states.set(event.node, "aborted");
-    if ([...followed.states.values()].every((state) => state === "committed" || state === "aborted"))
-      followed.endedMs ??= event.atMs;
   }
 
   private viewOf(followed: Followed): ProtocolView {
-    const { protocol, transaction, states, locks, beganMs, endedMs } = followed;
-    const branches = Array.from(states, ([participant, state]): BranchView => {
-      const isOpen = state === "working" || state === "prepared";
-      return { participant, state, locks: isOpen ? (locks.get(participant) ?? []) : [] };
-    });
+    const { protocol, transaction, branches, beganMs, endedMs } = followed;
     return {
       protocol,
       title: titleOf(protocol),
-      transaction: transaction.id,
-      state: endedMs === null ? "open" : branches.some(({ state }) => state === "aborted") ? "aborted" : "committed",
-      text: this.textOf(followed, branches),
+      transaction,
+      state: stateOf(followed),
+      text: storyOf(followed, this.cluster.servers()),
       branches,
       beganMs,
       endedMs,
@@ -354,49 +327,29 @@ export class SideBySide {
     };
   }
 
-  private textOf(followed: Followed, branches: readonly BranchView[]): string {
-    const { coordinator } = this;
-    const { protocol, decided, endedMs, events } = followed;
-    const waiting = branches.filter(({ state }) => state === "prepared").map(({ participant }) => participant);
-    const who = waiting.join(" and ");
-    const have = waiting.length === 1 ? "has" : "have";
-    if (endedMs !== null) {
-      const isCommitted = branches.every(({ state }) => state === "committed");
-      const wasKilled = events.some(({ kind, node }) => kind === "crash" && node === coordinator);
-      return whyEnded({ protocol, coordinator, by: decided?.by ?? coordinator, isCommitted, wasKilled });
-    }
-    if (waiting.length === 0) return `${coordinator} asks the participants to prepare.`;
-    if (decided !== null)
-      return `${decided.by} has decided to ${decided.decision}, and ${who} ${have} not heard of it yet.`;
-    if (waiting.length < branches.length) return `${who} ${have} voted yes, and not all others have voted.`;
-    const noMajority = this.whyNoMajority(protocol);
-    if (noMajority !== null) return `${who} have voted yes. ${noMajority}`;
-    if (this.cluster.isUsable(coordinator)) return `${who} have voted yes, and wait for ${coordinator} to decide.`;
-    return `${who} have voted yes, and ${coordinator} is gone. ${withoutCoordinator(protocol)}`;
-  }
-
   /** Drawn again when something has happened, or when messages are lost that were under way. */
   private diagramOf(followed: Followed): string {
-    const { events, transaction, beganMs } = followed;
+    const { events, seen, transaction, beganMs } = followed;
     const underwaySinceMs = Date.now() - LOST_MS;
     const lost = events.filter((event) => event.kind === "send" && event.atMs <= underwaySinceMs).length;
-    const drawn = `${events.length} ${lost}`;
-    if (drawn === followed.drawn) return followed.diagram;
+    const drawn = `${seen} ${lost}`;
+    const latest = this.diagrams.get(followed);
+    if (latest?.drawn === drawn) return latest.svg;
     const starts = this.cluster.servers().map(({ name, role }): TraceEvent => {
       const header = { node: name, host: name, lamport: 0, incarnation: 0, atMs: beganMs - 1 };
       return { ...header, kind: "start", role, sequence: 0 };
     });
-    const options = { transaction: transaction.id, title: "", underwaySinceMs, mostRows: MOST_ROWS };
-    followed.diagram = diagramElement(diagramOf([...starts, ...events], options));
-    followed.drawn = drawn;
-    return followed.diagram;
+    const options = { transaction, title: "", underwaySinceMs, mostRows: MOST_ROWS };
+    const svg = diagramElement(diagramOf([...starts, ...events], options));
+    this.diagrams.set(followed, { drawn, svg });
+    return svg;
   }
 }
 
 const MOST_ROWS = 80;
 
-/** Transactions that are still in doubt after this time are no longer followed. */
-const FOLLOWED_MS = 600_000;
+/** The slow motion ends after this time, in milliseconds, since it also slows the cluster's other clients down. */
+const SLOW_FOR_MS = 600_000;
 const AFTER_MS = 500;
 /** A lock on a row that nobody else may write, and not one on the table's schema. */
 const EXCLUSIVE = /^exclusive: (.*)/;
@@ -424,38 +377,8 @@ function refusedView(protocol: ProtocolName, text: string): ProtocolView {
   };
 }
 
-interface Ending {
-  readonly protocol: ProtocolName;
-  readonly coordinator: string;
-  /** Who has decided. */
-  readonly by: string;
-  readonly isCommitted: boolean;
-  /** Whether the coordinator was killed meanwhile. */
-  readonly wasKilled: boolean;
-}
-
-function whyEnded({ protocol, coordinator, by, isCommitted, wasKilled }: Ending): string {
-  if (by === coordinator) {
-    if (isCommitted) return `All have voted yes, so ${coordinator} has decided to commit.`;
-    if (wasKilled) return `${coordinator} had not decided when it was killed. After its restart it aborts.`;
-    return `${coordinator} did not get all votes in time, and has decided to abort.`;
-  }
-  if (machines[protocol].acceptor !== null)
-    return `${by} has read the votes from the acceptors, and ${isCommitted ? "all were yes: it commits" : "one was missing: it aborts"}.`;
-  if (isCommitted)
-    return `The participants have elected ${by}. One of them knew that all had voted yes, so it commits.`;
-  return `The participants have elected ${by}. None of them had been told that all voted yes, so it aborts.`;
-}
-
 function titleOf(protocol: ProtocolName): string {
   return machines[protocol].family.replace(/^./, (first) => first.toUpperCase());
-}
-
-function withoutCoordinator(protocol: ProtocolName): string {
-  const { electsParticipants, acceptor } = machines[protocol];
-  if (electsParticipants) return "The participants elect one of them, who decides.";
-  if (acceptor === null) return "Nobody else may decide: their rows stay locked until it is back.";
-  return "The acceptors have the votes: another coordinator reads them and decides.";
 }
 
 /** The file that turns all traces on. */

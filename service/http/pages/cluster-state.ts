@@ -15,7 +15,10 @@ export type ServerAction = (typeof serverActions)[number];
 /** A participant's part of the transaction. */
 export interface BranchView {
   readonly participant: string;
-  readonly state: "working" | "prepared" | "committed" | "aborted";
+  /** A lost branch went with its participant's process, before its vote was durable. */
+  readonly state: "working" | "prepared" | "committed" | "aborted" | "lost";
+  /** Whether an operator has ended it, without the decision. */
+  readonly isManual: boolean;
   /** What it has locked, as text; empty once it has ended. */
   readonly locks: readonly string[];
 }
@@ -24,8 +27,8 @@ export interface ProtocolView {
   readonly protocol: string;
   readonly title: string;
   readonly transaction: string;
-  /** A refused transaction has not begun, so its id, branches and diagram are empty. */
-  readonly state: "open" | "committed" | "aborted" | "refused";
+  /** A refused transaction has not begun, so its id, branches and diagram are empty. A split one has committed at only some participants. */
+  readonly state: "open" | "committed" | "aborted" | "split" | "refused";
   /** Who waits for whom, or who has decided. */
   readonly text: string;
   readonly branches: readonly BranchView[];

@@ -105,7 +105,12 @@ function Page(): ComponentChild {
       h("button", { class: "main", disabled: isOff, onClick: run(false) }, "Run it"),
       // With one participant nobody votes.
       view.servers.filter(({ role }) => role === "participant").length > 1 &&
-        h("button", { disabled: isOff, onClick: run(true) }, "Run it, and kill the coordinator after the votes"),
+        h(
+          "button",
+          { disabled: isOff, onClick: run(true) },
+          "Run it, and kill the coordinator",
+          h("span", { class: "roomy" }, " after the votes"),
+        ),
       h("button", { disabled: isOff || !broken, onClick: () => void post("/repair") }, "Repair everything"),
       h(
         "label",
@@ -238,7 +243,13 @@ function Server({
 
 const shortTitles: Readonly<Record<string, string>> = { "2pc": "2PC", "3pc": "3PC", "paxos-commit": "Paxos" };
 /** A branch in its participant's box. */
-const short = { working: "works", prepared: "waits", committed: "committed", aborted: "aborted" } as const;
+const short = {
+  working: "works",
+  prepared: "waits",
+  committed: "committed",
+  aborted: "aborted",
+  lost: "lost",
+} as const;
 
 function Protocol({ view }: { readonly view: ProtocolView }): ComponentChild {
   const { protocol, title, transaction, state, text, branches, beganMs, endedMs } = view;
@@ -268,14 +279,15 @@ const says = {
   prepared: "has voted yes, and waits",
   committed: "has committed",
   aborted: "has aborted",
+  lost: "has lost its work",
 } as const;
 
-function Branch({ branch: { participant, state, locks } }: { readonly branch: BranchView }): ComponentChild {
+function Branch({ branch: { participant, state, isManual, locks } }: { readonly branch: BranchView }): ComponentChild {
   return h(
     "li",
     { class: state },
     h("strong", {}, participant),
-    ` ${says[state]}`,
+    ` ${says[state]}${isManual ? ", by an operator's order" : ""}`,
     locks.length > 0 && h("span", { class: "lock" }, ` locked: ${locks.join("; ")}`),
   );
 }

@@ -9,6 +9,7 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterView } from "../../../service/http/index.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
+import { expectFit } from "../../support/console.ts";
 import { dev, isAlive, main, type Dev, type Ready } from "../dev.ts";
 import { eventually } from "../processes.ts";
 
@@ -22,7 +23,9 @@ let browser: Browser | null = null;
 let page: Page;
 
 beforeAll(async () => {
-  cluster = dev(["--port", "0", "--directory", join(directory, "data")]);
+  cluster = dev(["--port", "0", "--directory", join(directory, "data")], main, {
+    NODE_OPTIONS: `--import=${import.meta.resolve("./skip-clock.ts")}`,
+  });
   ready = await cluster.line();
   url = ready.page ?? "";
   if (whyNoBrowser !== null) return;
@@ -155,8 +158,14 @@ test("without the coordinator two-phase commit waits, and the others decide", as
   const dashboard = await browser!.newPage();
   await dashboard.goto(`http://${bank?.address}`);
   await dashboard.getByText("the decision of coordinator-1 (no link); exclusive: the row").first().waitFor();
+  await expectFit(dashboard, "dashboard");
   await dashboard.close();
+  await expectFit(page, "dev");
 
+  // An hour later the slow motion has ended, and the page still follows.
+  cluster.child.kill("SIGUSR2");
+  await eventually("the slow motion ends", async () => (await view()).delayMs === 0);
+  cluster.child.kill("SIGUSR2");
   await press("Repair everything");
   await card("2pc")
     .getByText(/^aborted after/)
@@ -164,7 +173,6 @@ test("without the coordinator two-phase commit waits, and the others decide", as
   expect(await stateOf("2pc", ready.coordinators[0] ?? "")).toBe("aborted");
   expect((await nemcon("operator", "in-doubt", "--at", bank?.address ?? ""))["transactions"]).toEqual([]);
 
-  await eventually("the slow motion ends", async () => (await view()).delayMs === 0);
   await eventually("traces are no longer written", async () => !existsSync(join(ready.directory, "traces-on")));
 });
 
@@ -181,6 +189,65 @@ test("a transaction is not kept from running by an earlier one that stays in dou
   expect(await stateOf("2pc", ready.coordinators[1] ?? "")).toBe("committed");
   await press("Repair everything");
   await server("coordinator-1").getByText("running").waitFor();
+});
+
+test("a participant that is killed before its vote shows its rows as free", async ({ skip }) => {
+  skip(whyNoBrowser !== null, whyNoBrowser ?? "");
+  const act = (action: string) => post(`${url}/servers/bank-b`, { action });
+  const statesAt = async (index: number) => (await view()).protocols.map(({ branches }) => branches[index]?.state);
+  await eventually("a cut keeps the requests to prepare, which are under way, from arriving", async () => {
+    await act("heal");
+    await post(`${url}/transfers`, { slow: true, stopCoordinator: false });
+    await act("cut");
+    await eventually("bank-a has voted", async () => !(await statesAt(0)).includes("working"));
+    return (await statesAt(1)).every((state) => state === "working");
+  });
+  const branch = card("2pc").getByRole("listitem").filter({ hasText: "bank-b" });
+  await branch.getByText("has done its work locked: the row").waitFor();
+  await act("stop");
+  await branch.getByText("has lost its work").waitFor();
+  expect(await branch.textContent()).not.toContain("locked");
+  await press("Repair everything");
+  for (const protocol of ["2pc", "3pc", "paxos-commit"]) {
+    await card(protocol).getByText("aborted after").waitFor({ timeout: 60_000 });
+    expect(await card(protocol).textContent()).toContain("bank-b lost the work in a crash before the vote");
+    expect(await card(protocol).textContent()).not.toContain("locked");
+  }
+  await server("bank-b").getByText("running").waitFor();
+  await eventually("the slow motion ends", async () => (await view()).delayMs === 0);
+});
+
+test("a manual commit without coordinators is told as such, and so is the decision that follows", async ({ skip }) => {
+  skip(whyNoBrowser !== null, whyNoBrowser ?? "");
+  await post(`${url}/servers/coordinator-2`, { action: "stop" });
+  await press("Run it, and kill the coordinator after the votes");
+  await card("paxos-commit").getByText("no coordinator is there to read them").waitFor();
+  const id = (await card("2pc").locator("code").textContent()) ?? "";
+  const commitAt = (index: number) => {
+    const { name = "", address = "" } = ready.participants[index] ?? {};
+    return nemcon(
+      "operator",
+      "resolve",
+      id,
+      "--decision=commit",
+      "--at",
+      `${name}@${address}`,
+      "--reason",
+      "a test",
+      "--yes",
+    );
+  };
+  const story = card("2pc").locator(".what");
+  expect(await commitAt(0)).toMatchObject({ state: "heuristic" });
+  await story.getByText("An operator has committed it manually at bank-a. bank-b has voted yes").waitFor();
+  await commitAt(1);
+  await card("2pc").getByText("committed after").waitFor();
+  expect(await story.textContent()).toBe(
+    "An operator has committed it manually at bank-a and bank-b. No server has told a decision.",
+  );
+  await press("Repair everything");
+  await story.getByText("After its restart it aborts. That contradicts the operator").waitFor({ timeout: 60_000 });
+  await card("paxos-commit").getByText("committed after").waitFor({ timeout: 60_000 });
 });
 
 test("the pages have no errors, and assistive technology can use them", async ({ skip }) => {
