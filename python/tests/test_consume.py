@@ -258,3 +258,19 @@ def test_a_batch_that_needs_too_many_tickets_is_halved(sync_api: Alchemy, topic:
     with selling(sync_api, topic, check, timeout_s=NEVER_S) as next_batch:
         assert [next_batch() for _ in range(3)] == [["a", "b"], ["c", "d"], ["e"]]
     assert "NEMCON_CONSUMER_FAILURE" not in caplog.text
+
+
+def test_the_log_of_a_failed_batch_has_its_transaction(
+    sync_api: Alchemy, topic: Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    begun = []
+
+    def fail_once(*_: object) -> None:
+        begun.append(nemcon.transaction_id())
+        if len(begun) == 1:
+            raise ValueError
+
+    topic.publish("a")
+    with selling(sync_api, topic, fail_once) as next_batch:
+        assert next_batch() == ["a"]
+    assert f"ValueError:  (transaction {begun[0]})" in caplog.text

@@ -39,6 +39,7 @@ class Attempt:
         self._timeout_s = timeout_s
         self._started_at = time.monotonic()
         # These describe the last run, since a conflict or a restart repeats the handler.
+        self.transaction_id = ""
         self._began_at_share: float | None = None
         self._was_too_slow = False
 
@@ -48,6 +49,7 @@ class Attempt:
     def run(self, participant: str, take: dict[str, Any], messages: list[dict[str, Any]]) -> Handled:
         def take_first(transaction: Transaction) -> None:
             """From then on no other worker can handle these messages."""
+            self.transaction_id = transaction.id
             self._began_at_share = None
             transaction.on(participant)._run(take)
 

@@ -232,7 +232,8 @@ class Consumer:
             self._wait_out(handled.reason, waits)
 
     def _attempt(self, take: dict[str, Any], messages: list[dict[str, Any]]) -> Handled:
-        handled = Attempt(self._source, self._handling, self._options.timeout_s).run(self._options.at, take, messages)
+        attempt = Attempt(self._source, self._handling, self._options.timeout_s)
+        handled = attempt.run(self._options.at, take, messages)
         if getattr(handled.error, "reason", None) == "TOO_MANY_OPERATIONS" and len(messages) > 1:
             self._size = self._largest_size = len(messages) // 2
             return Handled("again", handled.reason)
@@ -241,12 +242,8 @@ class Consumer:
         if handled.kind == "failed":
             first = messages[0]["position"]
             which = f"message {first}" if len(messages) == 1 else f"messages {first} to {messages[-1]['position']}"
-            warn(
-                "NEMCON_CONSUMER_FAILURE",
-                f"{self._title} could not handle {which}: {handled.reason}",
-                handled.error,
-                transaction=handled.error.transaction if isinstance(handled.error, NemconError) else "",
-            )
+            text = f"{self._title} could not handle {which}: {handled.reason}"
+            warn("NEMCON_CONSUMER_FAILURE", text, handled.error, transaction=attempt.transaction_id)
         return handled
 
     def _record(self, operation: dict[str, Any]) -> Result | None:
