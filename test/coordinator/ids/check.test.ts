@@ -75,16 +75,38 @@ test("an id of another cluster with the same names is not known, in the present 
   expect(told).toEqual(Array(4).fill("UNKNOWN_TRANSACTION"));
 });
 
-test("an earlier incarnation with many rows may have given out many ids", () => {
-  const first = new Ids("C", 1, firstSequenceOf({ boot: 0 })).openBlock(1).first;
-  const far = transactionId("C", 1, first + CHECKED_STEP * 2 ** 26);
-  const verdictAfter = (sequence: number) =>
-    verdictOnId(far, {
-      node: "C",
-      ids: new Ids("C", 2),
-      starts: [...startsOf(0), { incarnation: 2, boot: 1, sequence }],
-    });
-  expect([verdictAfter(10), verdictAfter(1_000)]).toEqual(["wrong", "sound"]);
+describe("the verdict on an id without a record", () => {
+  const starts = [
+    { incarnation: 2, boot: 2 ** 29, sequence: 1_000 },
+    { incarnation: 3, boot: 2 ** 20, sequence: 2_000 },
+    { incarnation: 4, boot: 2 ** 28, sequence: 2_010 },
+  ];
+  const giver = { node: "C", starts, ids: new Ids("C", 4, firstSequenceOf(starts[2]!)) };
+  /** The id that comes so many after the first one of a start. */
+  const idOf = (node: string, incarnation: number, boot: number, later = 0) =>
+    transactionId(
+      node,
+      incarnation,
+      new Ids(node, incarnation, firstSequenceOf({ boot })).openBlock(1).first + CHECKED_STEP * later,
+    );
+
+  test.for([
+    ["the first of an earlier incarnation", idOf("C", 3, 2 ** 20), "sound"],
+    ["one before its start", idOf("C", 3, 2 ** 20, -1), "wrong"],
+    ["one far beyond its few rows", idOf("C", 3, 2 ** 20, 2 ** 26), "wrong"],
+    ["one as far beyond many rows", idOf("C", 2, 2 ** 29, 2 ** 26), "sound"],
+    ["one whose start is no longer kept", idOf("C", 1, 7), "sound"],
+    ["one that the present incarnation has not reached", idOf("C", 4, 2 ** 28), "wrong"],
+    ["another coordinator's, among own numbers", idOf("D", 3, 2 ** 20), "sound"],
+    ["one of a name with the same check, among own numbers", idOf("u", 3, 2 ** 20), "doubtful"],
+    ["one of that name elsewhere", idOf("u", 3, 2 ** 20, -1), "sound"],
+    ["one of that name in an unknown incarnation", idOf("u", 1, 2 ** 20), "sound"],
+    ["another coordinator's of 0.24.0", transactionId("D", 3, 5), "doubtful"],
+    ["an own one of 0.24.0", transactionId("C", 3, 2 ** 28 + 1), "sound"],
+    ["one of 0.24.0 whose start is no longer kept", transactionId("C", 1, 2 ** 28 + 1), "wrong"],
+    ["one beyond the checked numbers", transactionId("C", 3, 32 * 36 ** 7), "doubtful"],
+    ["a text that is no id", "C.0003", "wrong"],
+  ])("%s is judged", ([, id, verdict]) => expect(verdictOnId(id!, giver)).toBe(verdict));
 });
 
 test("a transaction that was open at the upgrade from 0.24.0 is aborted", async () => {
