@@ -3,6 +3,8 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Client } from "../../../client/index.ts";
 import { limits } from "../../../runtime/values/index.ts";
+import { Runs } from "../../../service/runs/runs.ts";
+import { ConsoleApi } from "../../support/console.ts";
 import { Cluster } from "../client/cluster.ts";
 
 let cluster: Cluster;
@@ -20,8 +22,8 @@ const PROOF = { status: 400, headers: { "nemcon-failure": "TICKET_REFUSED" } };
 const CONFLICT = { answer: { status: 500, headers: { "nemcon-failure": "CONFLICT A row is held." } } };
 const saying = (words: string) => expect.stringContaining(words);
 
-async function post(path: string, body: object) {
-  const init = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) };
+async function post(path: string, body: object, more = {}) {
+  const init = { method: "POST", headers: { "Content-Type": "application/json", ...more }, body: JSON.stringify(body) };
   return JSON.parse(await (await fetch(`http://${cluster.coordinator.address}/v1/runs${path}`, init)).text());
 }
 
@@ -47,6 +49,7 @@ async function run(calls: readonly object[], report: object = {}, begun: object 
 }
 
 const answered = (status: number, more: object = {}) => ({ answer: { status }, ...more });
+const failing = (failure: string) => ({ answer: { status: 500, headers: { "nemcon-failure": failure } } });
 const UNJOINED = { unjoined: true };
 const committed = { next: "return", outcome: "committed" };
 const again = { next: "again", outcome: "aborted" };
@@ -67,7 +70,10 @@ test("a proof spares the probe for its process and address, until a service has 
   };
   const calling = (call: object) =>
     run([{ ...target, ...call }], {}, { participant: "", process: "one", calls: [target] });
+  await calling({ probe: { status: 404 }, ...UNJOINED });
+  expect(await probes("one")).toBe(true);
   await calling(answered(200, { probe: PROOF }));
+  await calling(answered(409));
   expect([await probes("one"), await probes("two"), await probes("one", "http://other")]).toEqual([false, true, true]);
   await calling(answered(200, UNJOINED));
   expect(await probes("one")).toBe(true);
@@ -88,6 +94,38 @@ test.for([
     [{ answer: { status: 200, headers: { "nemcon-rollback": "always" } } }],
     {},
     aborted("rollback"),
+  ],
+  [
+    "a success with a failure",
+    [{ answer: { status: 200, headers: { "nemcon-failure": "NOT_ACTIVE Late." } } }],
+    {},
+    aborted("Late."),
+  ],
+  ["a callee that is set up wrong", [failing("CONFIG_INVALID Set it.")], { threw: "Error" }, aborted("Set it.")],
+  [
+    "a callee that quotes such a reason",
+    [failing("OPERATION_FAILED No CONFIG_INVALID here.")],
+    { threw: "Error" },
+    aborted("here.", true),
+  ],
+  ["a write whose probe was throttled", [{ probe: { status: 429 }, ...UNJOINED }], {}, aborted("429")],
+  [
+    "a write that is repeated after its probe was throttled",
+    [{ probe: { status: 429 }, ...UNJOINED }, answered(200)],
+    {},
+    again,
+  ],
+  [
+    "a read that finds nothing where no service has joined",
+    [answered(404, { method: "GET", ...UNJOINED })],
+    {},
+    aborted("Nobody joined"),
+  ],
+  [
+    "a failure of the own part, without advice on its name",
+    [],
+    { failure: "INVALID_REQUEST No COPY." },
+    { detail: expect.not.stringContaining("Check that") },
   ],
   ["a call without an answer", [{ probe: PROOF }], {}, aborted("gave no answer")],
   ["a malformed Nemcon-Accept", [answered(200, { accept: "2xx" })], { threw: "Error" }, aborted("must list")],
@@ -163,6 +201,56 @@ test("unused tickets are taken back, and a further call gets its own", async () 
   });
 });
 
+test("a run that has aborted gets no ticket, and one that has committed stays so under a later failure", async () => {
+  const [first, second] = [await begin(), await begin()];
+  await post("/end", { run: first.run, ...LEFT, threw: "Error" });
+  expect(await post("/ticket", { run: first.run, ...LEFT, ...STOCK })).toMatchObject({
+    reason: "NOT_ACTIVE",
+    detail: saying("aborted with NOT_JOINED"),
+  });
+  await work(second.ticket);
+  for (const report of [{}, { threw: "Error" }])
+    expect(await post("/end", { run: second.run, ...LEFT, ...report })).toEqual({
+      ...committed,
+      transaction: second.transaction,
+    });
+});
+
+test("the middle of a chain may answer with a status that its caller accepts, within its caller's time", async () => {
+  const tx = await client.transact(
+    async (own) => {
+      const ticket = await own.on("bank-a").invite((given) => given);
+      const opened = await begin({ participant: "", joins: { ticket, call: "" }, calls: [STOCK] });
+      expect(opened.tickets[0].call).toMatch(/ left-ms=\d{3,5}$/);
+      await work(opened.tickets[0].ticket);
+      const calls = [{ ...STOCK, ticket: opened.tickets[0].ticket, method: "POST", ...answered(200) }];
+      return post("/end", { run: opened.run, ...LEFT, calls, response: { status: 409, accept: "409" } });
+    },
+    { timeoutMs: 59_000 },
+  );
+  expect(tx).toMatchObject({ kind: "committed" });
+  expect(tx).toHaveProperty("value", { next: "return", transaction: tx.transaction, outcome: "open" });
+});
+
+/** No server gives these outcomes at will. */
+test.for([
+  [{ kind: "unknown", detail: "It waits." }, { reason: "DEADLINE_EXCEEDED" }],
+  [{ kind: "forgotten" }, { next: "return", outcome: "unknown" }],
+] as const)("the outcome %j is never told as a commit", async ([outcome, told]) => {
+  const run = JSON.parse((await begin()).run);
+  const runs = new Runs({ commit: async () => ({ ...outcome, transaction: run.transaction }) } as never);
+  const report = { run, ...LEFT, calls: [], unused: [], failure: "", threw: "", once: "", value: "" };
+  expect(await runs.end({ ...LEFT, signal: null }, report).catch((error: unknown) => error)).toMatchObject(told);
+});
+
+test("the console finds a run by its request's trace", async () => {
+  const trace = "4bf92f3577b34da6a3ce929d0e0e4736";
+  const headers = { "Nemcon-Request": "PUT /orders/7?token=a", traceparent: `00-${trace}-00f067aa0ba902b7-01` };
+  const { transaction } = await post("", { process: "traced", ...LEFT }, headers);
+  const found = await new ConsoleApi(cluster.coordinator.address).list({ key: trace });
+  expect(found.transactions).toMatchObject([{ transaction, request: "PUT /orders/7" }]);
+});
+
 test("work without a database is told why it has aborted", async () => {
   expect(await run([answered(409)], {}, { participant: "" })).toMatchObject({
     ...aborted("answered 409"),
@@ -187,6 +275,7 @@ test.for([
   [200, answered(200), { outcome: "open" }],
   [404, answered(200, { method: "GET" }), { outcome: "open" }],
   [409, answered(200), { outcome: "aborted", reason: "NOT_ACTIVE", isOwn: true }],
+  [400, answered(409), { outcome: "aborted", isOwn: true }],
   [200, answered(409), { outcome: "aborted", reason: "NOT_ACTIVE", isOwn: false }],
   [502, answered(500), { outcome: "aborted", isOwn: true }],
   [500, CONFLICT, { outcome: "aborted", reason: "CONFLICT", isOwn: false }],
