@@ -1,6 +1,6 @@
 /** What a coordinator checks in requests: that it can answer for an id, and that participants can take part. */
 
-import { parseTransactionId, type NodeId, type TransactionId } from "../../protocols/index.ts";
+import { ownerOf, parseTransactionId, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import { namesOf, type Engine, type IncarnationStart } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { Groups } from "../cluster/groups.ts";
@@ -117,7 +117,7 @@ export class RequestChecks {
    * presumed. It precedes any ballot, which would leave a record.
    *
    * @param isOfHolder whether the request stems from the transaction's own client, who has not typed its id
-   * @throws NemconError UNKNOWN_TRANSACTION
+   * @throws NemconError UNKNOWN_TRANSACTION, NOT_MINE
    */
   notMistyped(id: TransactionId, isOfHolder: boolean): void {
     const { node, starts, sessions, groups } = this.options;
@@ -126,6 +126,9 @@ export class RequestChecks {
     const verdict = verdictOnId(id, this.options);
     const hasOtherGroup = parseTransactionId(id)?.group !== "" && groups.of(id) === null;
     if (!hasOtherGroup && (verdict === "sound" || (verdict === "doubtful" && isOfHolder))) return;
+    // Work that waits for a decision goes on asking after this error, until it reaches the id's own coordinator.
+    if (verdict === "doubtful" && !this.isMine(id))
+      throw new NemconError("NOT_MINE", `${node} has no record of ${id}, and can't check it. Ask ${ownerOf(id)}.`);
     throw new NemconError(
       "UNKNOWN_TRANSACTION",
       `${node} has no record of ${id}, and that id fails its check. It may be cut, mistyped, or of another cluster. This says nothing about the transaction that you mean: copy its id again.`,

@@ -115,6 +115,14 @@ test("a transaction that was open at the upgrade from 0.24.0 is aborted", async 
   expect(await Promise.all(ids.map((id) => toldOf(stage, id)))).toEqual(["aborted", "aborted", "UNKNOWN_TRANSACTION"]);
 });
 
+test("a lookup of another coordinator's id of 0.24.0 is sent there, and its own client reaches the acceptors", async () => {
+  const stage = new Stage({ ...WITH_ACCEPTORS, incarnation: 1, starts: startsOf(5) });
+  const id = transactionId("D", 1, 7, stage.coordinator.groups.name);
+  expect([await toldOf(stage, id), stage.messages]).toEqual(["NOT_MINE", []]);
+  await stage.commit({ id });
+  expect(stage.messages.map(({ to }) => to)).toContain("A1");
+});
+
 test("a client of 0.24.0 gets every number, learns its outcomes by a retry, and leaves the later ids their check", async () => {
   const before = new Stage({ incarnation: 1, starts: startsOf(3) });
   const block = before.coordinator.openBlock(40, "ann", false);
