@@ -217,6 +217,10 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
     operationLimit: operationLimitOf(limits.operations, log),
     nodesOf: (caller) => host.callers.nodesOf(caller),
     mayRead: (caller) => host.callers.may(caller, ["read"]),
+    isStranger: (name, caller): Promise<boolean> => {
+      const acceptors = coordinator.groups.members().map((each) => ({ ...each, role: "acceptor", address: "" }));
+      return nodes.isStrangerTo(acceptors, name, caller);
+    },
     query: queryOver(relay),
     awaitLock: awaitLockOver(relay),
     lockHolder: lockHolderOver(relay),

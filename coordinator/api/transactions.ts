@@ -1,6 +1,6 @@
 /** TransactionService for callers in the coordinator's own process. It converts requests and outcomes, and keeps deadlines. */
 
-import type { NodeId, TransactionId } from "../../protocols/index.ts";
+import { ownerOf, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import {
@@ -62,6 +62,8 @@ export interface LocalOptions {
   ) => Promise<OperationResult>;
   /** Whether a caller may see the keys of others. Default: each may. */
   readonly mayRead?: (caller: string | null) => boolean;
+  /** Whether the acceptors have never met a coordinator of this name. Default: they have. */
+  readonly isStranger?: (coordinator: NodeId, caller: string) => Promise<boolean>;
   /** Whether this process holds most of the participants. Default: it does not. */
   readonly isBesideParticipants?: () => boolean;
   /** The nodes for which a caller speaks. Default: none. */
@@ -250,7 +252,15 @@ export class LocalTransactions implements TransactionService {
   }
 
   async get({ identity = null }: Caller, transaction: string): Promise<TransactionStatus> {
-    const status = await this.coordinator.queries.status(transaction);
+    const { queries } = this.coordinator;
+    const owner = ownerOf(transaction);
+    // An id's check misses some slips in its name, and a ballot would abort the mistyped id.
+    if (queries.needsBallot(transaction) && (await this.options.isStranger?.(owner, identity ?? "")) === true)
+      throw new NemconError(
+        "NOT_MINE",
+        `No acceptor has met a coordinator ${owner}, so ${transaction} may be mistyped, or of another cluster. Copy the id again, or ask ${owner}.`,
+      );
+    const status = await queries.status(transaction);
     const { key: _key, caller = null, ...others } = status;
     return caller === identity || this.options.mayRead?.(identity) !== false ? status : others;
   }

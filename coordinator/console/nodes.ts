@@ -118,6 +118,20 @@ export class ClusterNodes {
     };
   }
 
+  /** Whether some of these nodes answer, and none of those has met the named one. It returns at the first that has. */
+  async isStrangerTo(asked: readonly NodePlace[], name: string, caller: string): Promise<boolean> {
+    let hasAnswer = false;
+    const meetings = asked.map(async (place) => {
+      const { servers } = await this.ask(place, "Describe", {}, caller);
+      hasAnswer = true;
+      if (!servers.some(({ node }) => node === name)) throw new Error("It has not met that node.");
+    });
+    return Promise.any(meetings).then(
+      () => false,
+      () => hasAnswer,
+    );
+  }
+
   /** What this coordinator knows of a node's address counts before what others say. */
   private nearest({ node, role, address }: NodePlace): NodePlace {
     const { host } = this.options;

@@ -74,7 +74,9 @@ export function verdictOnId(id: TransactionId, giver: Giver): "sound" | "doubtfu
     distanceToChecked(name, incarnation, group === "" ? sequence : sequence - 1) === 0;
   if (!passesFor(coordinator)) return "wrong";
   const isReached = hasReached(giver, incarnation, sequence);
-  if (isOwn) return isReached === false ? "wrong" : "sound";
+  if (isOwn && isReached === false) return "wrong";
+  // Only another cluster, or a newer copy of this journal, has given out an id of a later incarnation.
+  if (isOwn) return giver.starts.some((each) => each.incarnation >= incarnation) ? "sound" : "doubtful";
   // The check misses some slips in a name, such as a lost letter, and no coordinator knows all others.
   return isReached === true && passesFor(giver.node) ? "doubtful" : "sound";
 }

@@ -63,6 +63,12 @@ export class Queries {
     });
   }
 
+  /** Whether `status` would ask the acceptors about another coordinator's id. @throws NemconError as `status` does */
+  needsBallot(id: TransactionId): boolean {
+    this.checks.here(id);
+    return !this.checks.isMine(id) && !this.engine.isLive(id) && this.engine.outcomes.get(id) === undefined;
+  }
+
   /**
    * Lists the transactions that clients have begun. What a coordinator did beside them is left out: reads in a branch,
    * tries that found their idempotency key used, unused spares, and convoys that have ended.

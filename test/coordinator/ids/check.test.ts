@@ -97,6 +97,7 @@ describe("the verdict on an id without a record", () => {
     ["one as far beyond many rows", idOf("C", 2, 2 ** 29, 2 ** 26), "sound"],
     ["one whose start is no longer kept", idOf("C", 1, 7), "sound"],
     ["one that the present incarnation has not reached", idOf("C", 4, 2 ** 28), "wrong"],
+    ["one of a later incarnation", idOf("C", 5, 2 ** 28), "doubtful"],
     ["another coordinator's, among own numbers", idOf("D", 3, 2 ** 20), "sound"],
     ["one of a name with the same check, among own numbers", idOf("u", 3, 2 ** 20), "doubtful"],
     ["one of that name elsewhere", idOf("u", 3, 2 ** 20, -1), "sound"],

@@ -5,6 +5,7 @@
 
 import { afterEach, expect, test } from "vitest";
 import type * as proto from "../../../proto/gen/index.ts";
+import { streamMetadata } from "../../../client/connection/connection.ts";
 import { connect, type Client, type Outcome } from "../../../client/index.ts";
 import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
 import { idInBlock } from "../../../service/grpc/index.ts";
@@ -64,7 +65,7 @@ async function answerAbout(asking: Client, id: string) {
 
 /** What a stream gets to begin with; it stays open until its coordinator dies. */
 function idsOf(address: string): Promise<NonNullable<proto.SubmitStreamResponse__Output["ids"]>> {
-  const stream = new CoordinatorStub(address).SubmitStream();
+  const stream = new CoordinatorStub(address).SubmitStream(streamMetadata());
   return new Promise((resolve, reject) => {
     stream.once("data", ({ ids }: proto.SubmitStreamResponse__Output) =>
       ids ? resolve(ids) : reject(new Error("no ids")),
@@ -137,7 +138,7 @@ test("killed for good under load: every client that waits gets its verdict, and 
 test("an id that was never begun is aborted by the other one, and stays so when its own comes back", async () => {
   const { own, other } = await open();
   const ids = await idsOf(own);
-  const [held, alone] = [idInBlock(ids, Number(ids.first), ""), idInBlock(ids, Number(ids.first) + 1, "2pc")];
+  const [held, alone] = [idInBlock(ids, Number(ids.first), ""), idInBlock(ids, Number(ids.first) + ids.step, "2pc")];
   const asking = client([other]);
   await expect(answerAbout(asking, held)).rejects.toMatchObject({ reason: "NOT_MINE" });
   await cluster.coordinator.kill();
@@ -153,6 +154,14 @@ test("an id that was never begun is aborted by the other one, and stays so when 
   stubs.close();
   expect(outcome?.kind).toBe("OUTCOME_KIND_ABORTED");
   expect(readBooks(cluster.banks)).toEqual(before);
+});
+
+test("a name that no acceptor has met begins no ballot, although its id passes the check", async () => {
+  const { own, other } = await open();
+  const { transaction } = await client([own]).submit({ branches: branchesOf(between(1)) });
+  await cluster.coordinator.kill();
+  const answer = await fetch(`http://${other}/v1/transactions/aa${transaction}`);
+  expect(await answer.text()).toContain("No acceptor has met a coordinator aac");
 });
 
 test("what a coordinator that lives has open is ended by nobody's question elsewhere", async () => {

@@ -9,7 +9,7 @@ import type { ListedView, ListView } from "./views.ts";
 const STATES = ["active", "preparing", "in-doubt", "committing", "aborting", "committed", "aborted", "heuristic"];
 const FIELDS = ["participant", "coordinator", "caller", "key"];
 const MISS =
-  "No such transaction is known, which does not prove that none has committed. The key of a commit is kept for a day by default, and only at its participant, which has to answer. A trace id, and the key of an abort, are kept for a coordinator's last 10,000 transactions, until it restarts. The Idempotency-Key of a request from before 0.25.0 can't be found.";
+  "No such transaction is known, which does not prove that none has committed. If you have pasted an id, it may be cut. The key of a commit is kept for a day by default, and only at its participant, which has to answer. A trace id, and the key of an abort, are kept for a coordinator's last 10,000 transactions, until it restarts. The Idempotency-Key of a request from before 0.25.0 can't be found.";
 
 /** `found` in the query: somebody has searched, and wants to see the only match at once. */
 export function TransactionList({
