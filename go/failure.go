@@ -25,8 +25,14 @@ type Failure struct {
 	isUnknownTicket bool
 }
 
-// Error returns the reason and the detail.
-func (f *Failure) Error() string { return "nemcon: " + f.Reason + " " + f.Detail }
+// Error returns the reason and the detail, and the transaction's id if there is one.
+func (f *Failure) Error() string {
+	text := "nemcon: " + f.Reason + " " + f.Detail
+	if f.Transaction == "" {
+		return text
+	}
+	return text + " (transaction " + f.Transaction + ")"
+}
 
 // Unwrap returns the error of the driver or of the work, if there was one.
 func (f *Failure) Unwrap() error { return f.cause }
