@@ -141,7 +141,7 @@ export class Runs {
       run.ledger.once ??= answer.once ?? null;
       await Promise.all(run.calls);
       if (run.ledger.isUndoneBy(answer, run.budget.accepted) || isRefusal(answer.status))
-        throw run.failure ?? failureOfAnswer(APPLICATION, answer);
+        throw run.failure ?? run.ledger.explain(failureOfAnswer(APPLICATION, answer));
       const cause = run.failure ?? run.ledger.refusal;
       if (cause !== null) throw cause;
       return answer;

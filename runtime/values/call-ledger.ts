@@ -5,7 +5,7 @@
 
 import { invitesRepeat, isSuccess, refusalOf, standsForCall, unproven, type CallAnswer } from "./call-answers.ts";
 import { CallRepeats } from "./call-repeats.ts";
-import { FailedCall, ROLLBACK_HEADER } from "./failed-call.ts";
+import { afterRefusal, FailedCall, ROLLBACK_HEADER, type RefusedCall } from "./failed-call.ts";
 
 export interface LedgerCall {
   /** As `describeCall` gives it. */
@@ -26,6 +26,7 @@ export class CallLedger {
   once: string | null = null;
   readonly repeats = new CallRepeats();
   private hasWritingCall = false;
+  private refused: RefusedCall | null = null;
 
   /**
    * Enters a call that was not sent, since the answer to its probe was no proof.
@@ -47,7 +48,10 @@ export class CallLedger {
     this.once ??= answer.once ?? null;
     if (isOwnFailure(answer)) throw failureOfAnswer(name, answer);
     if (isSuccess(answer, accepted)) return "used";
-    if (writes) this.refusal ??= new FailedCall(refusalOf(name, answer));
+    if (writes) {
+      this.refusal ??= new FailedCall(refusalOf(name, answer));
+      this.refused ??= { name, status: answer.status };
+    }
     if (!invitesRepeat(answer)) return "used";
     // A gateway may have refused the call. A read can be repeated within this run, and needs no service that joins.
     if (!writes) return "unused";
@@ -61,6 +65,12 @@ export class CallLedger {
    */
   isUndoneBy(response: CallAnswer, accepted: readonly number[]): boolean {
     return isOwnFailure(response) || (this.hasWritingCall && !isSuccess(response, accepted));
+  }
+
+  /** Adds the first refused call to the message of the work's own failure. */
+  explain(failure: FailedCall): FailedCall {
+    failure.message = afterRefusal(failure.message, this.refused);
+    return failure;
   }
 
   /**

@@ -67,6 +67,12 @@ export class FailedCall extends Error {
   }
 }
 
+export interface RefusedCall {
+  /** As `describeCall` gives it. */
+  readonly name: string;
+  readonly status: number;
+}
+
 /** A text as the value of one of nemcon's headers. */
 export function printable(text: string): string {
   return text.slice(0, HEADER_LENGTH).replaceAll(/[^ -~]/g, "?");
@@ -86,6 +92,16 @@ export function failureOf(thrown: unknown): string {
   if (hasCode(CONFLICT_CODES)) return `CONFLICT ${what} for a serialization failure or a deadlock.`;
   const isRefused = hasCode(USED_TICKET_CODES) || NemconError.is(thrown, "TICKET_REFUSED");
   return isRefused ? `${what} for TICKET_REFUSED.` : `${what}.`;
+}
+
+/**
+ * Work that fails after a callee's refusal mostly passes it on, so an abort's detail names both.
+ *
+ * @param refused null: no call was refused
+ */
+export function afterRefusal(failure: string, refused: RefusedCall | null): string {
+  const text = refused === null ? "" : `${refused.name} answered ${refused.status}`;
+  return failure.includes(text) ? failure : `${failure} Before that, ${text}.`;
 }
 
 export function reportsConflict(failure: string): boolean {

@@ -63,9 +63,10 @@ function objectionToWork({ run, failure, threw, response }: RunReport, ledger: C
     return { failure: FailedCall.reported(printable(failure) + remedy), participant, isOwn: false };
   }
   // The prefix keeps the name of a class from being read as a reason.
-  if (threw !== "") return { failure: new FailedCall(`it threw ${printable(threw)}.`), participant, isOwn: true };
+  const own = (failed: FailedCall): Objection => ({ failure: ledger.explain(failed), participant, isOwn: true });
+  if (threw !== "") return own(new FailedCall(`it threw ${printable(threw)}.`));
   if (response !== undefined && ledger.isUndoneBy(answerIn(response), acceptedIn(response.accept) ?? []))
-    return { failure: failureOfAnswer("The application", answerIn(response)), participant, isOwn: true };
+    return own(failureOfAnswer("The application", answerIn(response)));
   return ledger.refusal === null ? null : { failure: ledger.refusal, participant, isOwn: false };
 }
 

@@ -99,8 +99,8 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     expect(shop().plain.requests.filter((each) => each.startsWith("POST")).length).toBeLessThan(2);
   });
 
-  test("a failed request's response leads an operator to the cause, and to the request", async () => {
-    const { transaction } = await outcomeOf([add("a"), call("stock", "STATUS 409")]);
+  test.for([[[]], [["RAISE"]]])("a failed request's response leads an operator to the cause: %j", async ([last]) => {
+    const { transaction } = await outcomeOf([add("a"), call("stock", "STATUS 409"), ...last!]);
     const page = await fetch(`http://${shop().nemcon.address}/v1/cluster/transactions/${transaction}`);
     expect(await page.json()).toMatchObject({
       state: "aborted",

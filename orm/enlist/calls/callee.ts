@@ -122,5 +122,6 @@ async function invite(
 /** A refusal only marks the transaction, so that the application can still answer it with its own error or response. */
 function noteRefusal(scope: TransactionScope, call: string, answer: CallAnswer, why: string): void {
   if (invitesRepeat(answer)) scope.repeats.noteRefusal(call, answer.status);
+  scope.refusedCall ??= { name: call, status: answer.status };
   scope.setRollbackOnly(new NemconError("NOT_ACTIVE", why, { cause: { status: answer.status } }));
 }

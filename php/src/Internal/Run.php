@@ -71,6 +71,12 @@ final class Run
         return $opened;
     }
 
+    /** Whether the work has begun its transaction. */
+    public function isOwn(): bool
+    {
+        return $this->joins === null;
+    }
+
     /** Gives a call its ticket. */
     public function enter(array $target, array $description): NamedCall
     {

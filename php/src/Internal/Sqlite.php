@@ -36,11 +36,11 @@ final class Sqlite extends Driver
         Sidecar::ask($this->script['close'], $this->ticket, $rows);
     }
 
-    /** Frees the file at once. */
+    /** Frees the file at once. Work that has begun its transaction reports its end next, with a better cause. */
     public function abandon(string $why): void
     {
         parent::abandon($why);
-        if ($this->script) {
+        if ($this->script && !$this->part->calls->isOwn()) {
             $body = json_encode(['failed' => $why]);
             rescue(fn () => Sidecar::ask('/v1/transactions/leave', $this->ticket, $body));
         }

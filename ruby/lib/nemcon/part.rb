@@ -62,7 +62,8 @@ module Nemcon
       raise
     ensure
       roll_back
-      abandon(@failure&.message || "OPERATION_FAILED The request has failed.") unless transaction
+      # Work that has begun its transaction reports its end next, with a better cause.
+      abandon(@failure&.message || "OPERATION_FAILED The request has failed.") unless transaction || @run.own?
       @transaction = transaction
       @ended_at = Time.now
       @effects.start(transaction, Nemcon.context)

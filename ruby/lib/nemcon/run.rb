@@ -33,6 +33,8 @@ module Nemcon
 
     def transaction = @transaction || @joins[:ticket][/[^~]*/]
 
+    def own? = @joins.nil?
+
     def targets = @calls.map(&:target)
 
     # Returns nemcon's answer, whose tickets for the expected calls stay here.

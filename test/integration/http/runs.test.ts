@@ -86,7 +86,12 @@ test.for([
   ["a read that a gateway has throttled", [answered(429, { method: "GET", ...UNJOINED })], {}, committed],
   ["a read whose probe was throttled", [{ method: "GET", probe: { status: 429 }, ...UNJOINED }], {}, committed],
   ["an ignored refusal", [answered(409)], {}, aborted("POST http://stock/take answered 409")],
-  ["a refusal that the work reports", [answered(409)], { threw: "SoldOut" }, aborted("it threw SoldOut", true)],
+  [
+    "a refusal that the work reports",
+    [answered(409)],
+    { threw: "SoldOut" },
+    aborted("it threw SoldOut. Before that, POST http://stock/take answered 409.", true),
+  ],
   ["an ignored failure", [answered(500)], {}, aborted("answered 500")],
   ["a failure that the work reports", [answered(500)], { threw: "Error" }, aborted("answered 500", true)],
   [
@@ -241,6 +246,26 @@ test.for([
   const runs = new Runs({ commit: async () => ({ ...outcome, transaction: run.transaction }) } as never);
   const report = { run, ...LEFT, calls: [], unused: [], failure: "", threw: "", once: "", value: "" };
   expect(await runs.end({ ...LEFT, signal: null }, report).catch((error: unknown) => error)).toMatchObject(told);
+});
+
+test.for([
+  ["unknown", "aborted", { outcome: "aborted", detail: saying("by abort") }],
+  ["aborted", "aborted", { outcome: "aborted", detail: saying("by execute") }],
+  ["unknown", "committed", { outcome: "committed" }],
+] as const)("a failed work's report gets %s, and its abort %s", async ([ofExecute, ofAbort, told]) => {
+  const run = JSON.parse((await begin()).run);
+  const outcomeOf = (kind: string, detail: string) => ({
+    kind,
+    transaction: run.transaction,
+    reason: "CANCELLED",
+    detail,
+  });
+  const runs = new Runs({
+    execute: async () => ({ outcome: outcomeOf(ofExecute, "by execute") }),
+    abort: async () => outcomeOf(ofAbort, "by abort"),
+  } as never);
+  const report = { run, ...LEFT, calls: [], unused: [], failure: "", threw: "Error", once: "", value: "" };
+  expect(await runs.end({ ...LEFT, signal: null }, report)).toMatchObject(told);
 });
 
 test("the console finds a run by its request's trace", async () => {

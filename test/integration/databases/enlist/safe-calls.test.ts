@@ -74,6 +74,21 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     expect([(await service.transact(() => fetch(`${url}/404`))).kind, await items()]).toEqual(["committed", "stock"]);
   });
 
+  test.for(["throws", "asks for a rollback"])("the abort names the refused call of work that %s", async (how) => {
+    const { enlisted, naming, serving, asCaller } = open();
+    const url = await serving(enlisted(), "stock");
+    const { service } = naming({ [url]: "safe" });
+    let id = "";
+    const order = service.transact(async (transaction) => {
+      id = transaction.id;
+      await post(`${url}/409`);
+      if (how === "throws") await refuse();
+      service.setRollbackOnly();
+    });
+    await expect(order).rejects.toThrow(how === "throws" ? /^no$/ : "marked its work");
+    expect((await asCaller.client.transaction(id)).detail).toContain(`Before that, POST ${url}/409 answered 409.`);
+  });
+
   test.for<[inner: string, own: number, accept: string, answer: number, items: string]>([
     ["POST 200", 200, "", 200, "bank,stock"],
     ["POST 409", 200, "", 500, ""],

@@ -18,6 +18,7 @@ test.skipIf(isMissing("postgres"))(
     await page.start("nemcon serve", [8000, 8001]);
     await page.expectOutput("curl");
     await page.expectRows("SELECT * FROM");
+    await page.expectCause(8000);
 
     await postgres.create("orders_test", "CREATE TABLE orders (count int)");
     await page.terminal.save(pageOf("go/README.md#testing")("main_test.go"), "orders/main_test.go");

@@ -19,5 +19,6 @@ test.skipIf(isFrameworkMissing("laravel"))(
     await page.start("nemcon serve", [8000, 8001]);
     await page.expectOutput("curl");
     await page.expectRows("SELECT");
+    await page.expectCause(8000);
   },
 );

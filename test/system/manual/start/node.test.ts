@@ -15,4 +15,5 @@ test("the start page for Node commits an order, and aborts another", { timeout: 
   await page.start("nemcon serve", [3000, 3001]);
   await page.expectOutput("curl");
   await page.expectRows("SELECT");
+  await page.expectCause(3000);
 });

@@ -21,5 +21,6 @@ test.skipIf(isFrameworkMissing("rails"))(
     await page.start("nemcon serve", [8000, 8001]);
     await page.expectOutput("curl");
     await page.expectRows("SELECT");
+    await page.expectCause(8000);
   },
 );

@@ -103,6 +103,17 @@ export class StartPage {
       .toBe(this.textAfter(commands));
   }
 
+  /** Orders too many lamps. The response's header has to lead to the refused call. */
+  async expectCause(port: number): Promise<void> {
+    const { headers } = await fetch(this.local(`http://127.0.0.1:${port}/orders/9`), { method: "POST" });
+    const at = await this.terminal.local("127.0.0.1:7410");
+    const found = await fetch(`http://${at}/v1/cluster/transactions/${headers.get("Nemcon-Transaction")}`);
+    expect(await found.json()).toMatchObject({
+      request: "POST /orders/9",
+      detail: expect.stringMatching(/POST http:\S+ answered 409/),
+    });
+  }
+
   private local(text: string): string {
     return text.replaceAll(/\b\d{4}\b/g, (port) => String(this.ports.get(port) ?? port));
   }
