@@ -7,6 +7,7 @@ import { Metadata, type ServiceError } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
 import { connect, type NemconError } from "../../../client/index.ts";
+import { CHECKED_STEP } from "../../../coordinator/ids/check.ts";
 import {
   CoordinatorStub,
   fromServiceError,
@@ -315,7 +316,8 @@ test("nobody can use ids that were given to another caller", async () => {
   const { transaction } = await client.submit({ branches });
   if (transaction === null) throw new Error("the transaction has no id");
   // The client's next ids are the following ones.
-  const next = transaction.slice(0, -8) + (parseInt(transaction.slice(-8), 36) + 1).toString(36).padStart(8, "0");
+  const next =
+    transaction.slice(0, -8) + (parseInt(transaction.slice(-8), 36) + CHECKED_STEP).toString(36).padStart(8, "0");
   const stub = new CoordinatorStub(coordinator, securityOf({ tls: nodes.tlsOf("worker"), plaintext: "refused" }));
   const work = { kind: "sql", statement: "SELECT 1", parameters: [], expectRows: null } as const;
   const request = { transaction: next, branches: [{ participant: "orders", operations: [operationToProto(work)] }] };
