@@ -3,19 +3,15 @@
 import asyncio
 import functools
 import inspect
-from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import AbstractContextManager, closing, contextmanager, suppress
-from contextvars import ContextVar
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractContextManager, closing, suppress
 from typing import Any
 from urllib.parse import parse_qs, quote, unquote, urlsplit
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured, RequestDataTooBig
-from django.core.handlers.asgi import ASGIHandler, ASGIRequest
-from django.core.handlers.wsgi import WSGIHandler
-from django.core.signals import request_finished
-from django.db import Error, close_old_connections, connections
+from django.db import Error, connections
 from django.db.backends.signals import connection_created
 from django.db.models import QuerySet
 from django.db.utils import load_backend
@@ -23,6 +19,7 @@ from django.http import HttpResponse, RawPostDataException
 
 from ._adapters import django_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
+from ._adapters.django_finished import close_response, mute_second_finished, send_finished
 from ._adapters.django_objects import watch_objects
 from ._adapters.django_sessions import SessionKeeper
 from ._adapters.django_state import carried_state, note_plain_settings, plain_settings
@@ -31,12 +28,11 @@ from ._calls.option import name_services
 from ._core.context import Outcome, ReadOnlyCall, without_context, without_ticket
 from ._core.exchange import TRANSACTION_HEADER, Exchange
 from ._core.lazy import replayed
-from ._core.patch import method_of
 from ._core.source import Borrowed, Options, PoolSettings, Redirect, Source
 from ._core.threads import follow_threads
 from ._effects.hooks import Follower, Hook, follower_finders
 from ._effects.pending_work import PROXY_WAIT_S, follow_response
-from ._errors import MYSQL_DRIVERS, NemconError, database_failure, failure_response
+from ._errors import MYSQL_DRIVERS, NemconError, failure_response
 from ._requests import middleware as _middleware
 from ._requests.keyed_middleware import incomplete, user_of
 from ._requests.keyed_request import (
@@ -65,9 +61,6 @@ __all__ = ["Middleware", "join", "metrics", "service"]
 POOL_SIZE = 4
 # MySQL's error for a SET TRANSACTION that comes too late.
 TRANSACTION_IN_PROGRESS = 1568
-
-# Whether the middleware sends request_finished for the current request, in Django's place.
-_sends_finished = ContextVar("nemcon_sends_finished", default=False)
 
 
 def join[T](ticket: str | None, work: Callable[[], T]) -> T:
@@ -170,7 +163,7 @@ class Middleware:
                 try:
                     response, body = self._whole_response(scope, request)
                 finally:
-                    _send_finished(scope, request)
+                    send_finished(scope, request)
             for name, value in scope.response_headers(response.status_code):
                 response[name] = value
         except Exception:
@@ -186,7 +179,7 @@ class Middleware:
             follow_response(
                 url, context, scope.transaction_id, lambda fate: fate == "discarded" or done.wait(PROXY_WAIT_S)
             )
-        response.close = functools.partial(_close_response, response.close)
+        response.close = functools.partial(close_response, response.close)
         return response
 
     def _whole_response(self, scope: Scope, request: Any) -> tuple[Any, bytes]:
@@ -280,51 +273,6 @@ def _fingerprint_of(keyed: KeyedRequest, request: Any) -> str:
         raise incomplete()
     query = meta.get("QUERY_STRING", "")
     return fingerprint_of(request.method, quote(request.path), query, meta.get("CONTENT_TYPE", ""), body)
-
-
-def _send_finished(scope: Scope, request: Any) -> None:
-    """Receivers may write, so they have to run before PREPARE."""
-    try:
-        with _muting_finished(False):
-            request_finished.send(ASGIHandler if isinstance(request, ASGIRequest) else WSGIHandler)
-    except Exception as error:
-        scope.fail(database_failure("A receiver of request_finished", error))
-
-
-@contextmanager
-def _muting_finished(mutes: bool) -> Iterator[None]:
-    token = _sends_finished.set(mutes)
-    try:
-        yield
-    finally:
-        _sends_finished.reset(token)
-
-
-def _close_response(close: Callable[[], None]) -> None:
-    with _muting_finished(True):
-        close()
-
-
-def _mute_second_finished() -> None:
-    """Django sends the signal when it closes the response, and under ASGI also when the caller has gone."""
-    send = method_of(request_finished, "send")
-    asend = method_of(request_finished, "asend")
-
-    def send_once(*args: Any, **kwargs: Any) -> Any:
-        if not _sends_finished.get():
-            return send(*args, **kwargs)
-        close_old_connections()
-        return []
-
-    async def asend_once(*args: Any, **kwargs: Any) -> Any:
-        return await (sync_to_async(send_once) if _sends_finished.get() else asend)(*args, **kwargs)
-
-    def has_ticket(request: Any) -> bool:
-        return any(name.lower() == b"nemcon-ticket" for name, _ in request.get("headers", []))
-
-    request_finished.send = send_once
-    request_finished.asend = asend_once
-    private.around_asgi_requests(lambda request: _muting_finished(has_ticket(request)))
 
 
 async def _plain_async_chunks(chunks: AsyncIterator[bytes], call: ReadOnlyCall | None) -> AsyncIterator[bytes]:
@@ -576,7 +524,7 @@ def _enlisted() -> _AliasSource:
         watch(connection)
     follow_threads()
     watch_objects()
-    _mute_second_finished()
+    mute_second_finished()
     return source
 
 
