@@ -107,7 +107,7 @@ test("a promise that was held back may leave after a higher one, unless it was a
 test("an answer that an operator has forced is listed as heuristic, and breaks no rule of traces", async () => {
   const events: TraceEvent[] = [];
   await runSchedule(drawSchedule("3pc", 85_867_112), { trace: (event) => events.push(event) });
-  expect(judgeTrace(mergeTraces([events]))).toMatchObject({ violations: [], heuristic: ["C C.0001.00000001"] });
+  expect(judgeTrace(mergeTraces([events]))).toMatchObject({ violations: [], heuristic: ["C C.0001.fi000003"] });
 });
 
 test("3pc-plain breaks where a slow node is taken for a dead one", async () => {
