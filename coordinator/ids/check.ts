@@ -17,8 +17,11 @@ const CHECKED_FROM = 15 * FIRST_DIGIT;
 const STARTS = 5 * FIRST_DIGIT;
 /** An incarnation that comes this far goes on with every number, so that its ids keep their length. */
 const CHECKED_BELOW = 32 * FIRST_DIGIT;
-/** More numbers than an incarnation uses before its first row, and from one row to the next. */
-const REACH = { atFirst: 2 ** 30, ofRow: 2 ** 22 } as const;
+/**
+ * More numbers than an incarnation uses before its first row, and from one row to the next. Release 55c67ae began each
+ * incarnation at 1.
+ */
+const REACH = { atFirst: 2 ** 30, ofRow: 2 ** 22, fromOne: 36 ** 5 } as const;
 
 /** The distance from this sequence number to the next one in use. */
 export function stepAt(sequence: number): number {
@@ -64,11 +67,11 @@ export function verdictOnId(id: TransactionId, giver: Giver): "sound" | "doubtfu
   const isOwn = coordinator === giver.node;
   if (stepAt(sequence) === 1) {
     if (!isOwn || sequence >= CHECKED_BELOW) return "doubtful";
-    // A transaction that was open at the upgrade from 0.24.0 has no record.
+    // A transaction of an earlier release has no record if it was open at the upgrade, or is forgotten.
+    if (giver.starts.every((each) => each.incarnation <= incarnation)) return "wrong";
     const start = giver.starts.find((each) => each.incarnation === incarnation);
-    return start !== undefined && isWithin(sequence, firstOfEarlierRelease(start.boot), REACH.atFirst)
-      ? "sound"
-      : "wrong";
+    const isReached = start !== undefined && isWithin(sequence, firstOfEarlierRelease(start.boot), REACH.atFirst);
+    return isReached || isWithin(sequence, 1, REACH.fromOne) ? "sound" : "wrong";
   }
   const passesFor = (name: NodeId): boolean =>
     distanceToChecked(name, incarnation, group === "" ? sequence : sequence - 1) === 0;

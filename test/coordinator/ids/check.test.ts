@@ -105,14 +105,17 @@ describe("the verdict on an id without a record", () => {
     ["another coordinator's of 0.24.0", transactionId("D", 3, 5), "doubtful"],
     ["an own one of 0.24.0", transactionId("C", 3, 2 ** 28 + 1), "sound"],
     ["one of 0.24.0 whose start is no longer kept", transactionId("C", 1, 2 ** 28 + 1), "wrong"],
+    ["one of the release that began at 1", transactionId("C", 3, 1), "sound"],
+    ["such a number in the present incarnation", transactionId("C", 4, 1), "wrong"],
+    ["one far beyond that release's numbers", transactionId("C", 3, 36 ** 5 + 1), "wrong"],
     ["one beyond the checked numbers", transactionId("C", 3, 32 * 36 ** 7), "doubtful"],
     ["a text that is no id", "C.0003", "wrong"],
   ])("%s is judged", ([, id, verdict]) => expect(verdictOnId(id!, giver)).toBe(verdict));
 });
 
 test("a transaction that was open at the upgrade from 0.24.0 is aborted", async () => {
-  const stage = new Stage({ incarnation: 2, starts: startsOf(1_000, 5) });
-  const ids = [256_001, 256_002, 256_000].map((sequence) => transactionId("C", 1, sequence));
+  const stage = new Stage({ incarnation: 2, starts: startsOf(1_000_000, 5) });
+  const ids = [256_000_001, 256_000_002, 256_000_000].map((sequence) => transactionId("C", 1, sequence));
   expect(await Promise.all(ids.map((id) => toldOf(stage, id)))).toEqual(["aborted", "aborted", "UNKNOWN_TRANSACTION"]);
 });
 
