@@ -139,6 +139,14 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
     gateway,
     plain,
     transact,
+    /** Lets the framework answer a step that throws. @returns its status, and the transaction that its header names */
+    failAfter: async (after: string) => {
+      const body = JSON.stringify({ steps: [], hasDatabase: true, timeoutMs: 200_000, after });
+      const headers = { "Content-Type": "application/json" };
+      const response = await fetch(`${originOf("orders")}/transact`, { method: "POST", headers, body });
+      const page = `http://${nemcon.address}/v1/cluster/transactions/${response.headers.get("Nemcon-Transaction")}`;
+      return [response.status, await (await fetch(page)).json()];
+    },
     originOf,
     /** `plain` is named as the service of billing, and `outside` is not named. Nothing listens at `closed`. */
     origins: { plain: `http://${plainAt}`, outside: `http://${outsideAt}`, closed: `http://${closedAt}` },

@@ -187,11 +187,7 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
     });
 
     test("the error page names the transaction", async () => {
-      const body = JSON.stringify({ steps: [], hasDatabase: true, timeoutMs: 200_000, after: "INNER RAISE" });
-      const headers = { "Content-Type": "application/json" };
-      const response = await fetch(`${shop().originOf("orders")}/transact`, { method: "POST", headers, body });
-      const page = `http://${shop().nemcon.address}/v1/cluster/transactions/${response.headers.get("Nemcon-Transaction")}`;
-      expect([response.status, await (await fetch(page)).json()]).toMatchObject([500, { state: "aborted" }]);
+      expect(await shop().failAfter("INNER RAISE")).toMatchObject([500, { state: "aborted" }]);
     });
 
     test("the log has the id until the transaction ends, also in a joined request, and a job does not", async () => {
