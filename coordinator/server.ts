@@ -217,9 +217,9 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
     operationLimit: operationLimitOf(limits.operations, log),
     nodesOf: (caller) => host.callers.nodesOf(caller),
     mayRead: (caller) => host.callers.may(caller, ["read"]),
-    isStranger: (name, caller): Promise<boolean> => {
+    isStranger: (id, caller): Promise<boolean> => {
       const acceptors = coordinator.groups.members().map((each) => ({ ...each, role: "acceptor", address: "" }));
-      return nodes.isStrangerTo(acceptors, name, caller);
+      return nodes.isStrangerTo(acceptors, id, caller);
     },
     query: queryOver(relay),
     awaitLock: awaitLockOver(relay),

@@ -62,8 +62,8 @@ export interface LocalOptions {
   ) => Promise<OperationResult>;
   /** Whether a caller may see the keys of others. Default: each may. */
   readonly mayRead?: (caller: string | null) => boolean;
-  /** Whether the acceptors have never met a coordinator of this name. Default: they have. */
-  readonly isStranger?: (coordinator: NodeId, caller: string) => Promise<boolean>;
+  /** Whether the acceptors have never met a coordinator that may have given out this id. Default: they have. */
+  readonly isStranger?: (transaction: string, caller: string) => Promise<boolean>;
   /** Whether this process holds most of the participants. Default: it does not. */
   readonly isBesideParticipants?: () => boolean;
   /** The nodes for which a caller speaks. Default: none. */
@@ -254,11 +254,11 @@ export class LocalTransactions implements TransactionService {
   async get({ identity = null }: Caller, transaction: string): Promise<TransactionStatus> {
     const { queries } = this.coordinator;
     const owner = ownerOf(transaction);
-    // An id's check misses some slips in its name, and a ballot would abort the mistyped id.
-    if (queries.needsBallot(transaction) && (await this.options.isStranger?.(owner, identity ?? "")) === true)
+    // An id's check misses some slips in its name, and the ids of other clusters. A ballot would abort such an id.
+    if (queries.needsBallot(transaction) && (await this.options.isStranger?.(transaction, identity ?? "")) === true)
       throw new NemconError(
         "NOT_MINE",
-        `No acceptor has met a coordinator ${owner}, so ${transaction} may be mistyped, or of another cluster. Copy the id again, or ask ${owner}.`,
+        `No acceptor has met a coordinator ${owner} that has given out ${transaction}, so that id may be mistyped, or of another cluster. Copy the id again, or ask ${owner}.`,
       );
     const status = await queries.status(transaction);
     const { key: _key, caller = null, ...others } = status;

@@ -4,6 +4,7 @@
  */
 
 import { Metadata, status, type Client, type ServiceError } from "@grpc/grpc-js";
+import { ownerOf, type TransactionId } from "../../protocols/index.ts";
 import { NemconError, type Reason } from "../../runtime/errors/index.ts";
 import { errorOfCall, OperatorStub } from "../../runtime/grpc/index.ts";
 import { authorizationFor, type NodeHost } from "../../runtime/node/index.ts";
@@ -17,6 +18,7 @@ import {
   type RequestOf,
 } from "../../runtime/operator/index.ts";
 import { isInDirectory } from "../../runtime/shared-journal/index.ts";
+import { mayHaveGiven } from "../ids/check.ts";
 import { isServed } from "../replicas/others.ts";
 
 export interface NodePlace {
@@ -118,13 +120,14 @@ export class ClusterNodes {
     };
   }
 
-  /** Whether some of these nodes answer, and none of those has met the named one. It returns at the first that has. */
-  async isStrangerTo(asked: readonly NodePlace[], name: string, caller: string): Promise<boolean> {
+  /** Whether some of these nodes answer, and none of those has met a coordinator that may have given out the id. */
+  async isStrangerTo(asked: readonly NodePlace[], id: TransactionId, caller: string): Promise<boolean> {
     let hasAnswer = false;
     const meetings = asked.map(async (place) => {
       const { servers } = await this.ask(place, "Describe", {}, caller);
       hasAnswer = true;
-      if (!servers.some(({ node }) => node === name)) throw new Error("It has not met that node.");
+      if (!servers.some((met) => met.node === ownerOf(id) && mayHaveGiven(id, met)))
+        throw new Error("It has met none.");
     });
     return Promise.any(meetings).then(
       () => false,

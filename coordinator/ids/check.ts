@@ -7,7 +7,7 @@
  */
 
 import { parseTransactionId, transactionId, type NodeId, type TransactionId } from "../../protocols/index.ts";
-import type { IncarnationStart } from "../../runtime/engine/index.ts";
+import type { IncarnationStart, Outcomes } from "../../runtime/engine/index.ts";
 
 export const CHECKED_STEP = 37;
 
@@ -17,11 +17,10 @@ const CHECKED_FROM = 15 * FIRST_DIGIT;
 const STARTS = 5 * FIRST_DIGIT;
 /** An incarnation that comes this far goes on with every number, so that its ids keep their length. */
 const CHECKED_BELOW = 32 * FIRST_DIGIT;
-/**
- * More numbers than an incarnation uses before its first row, and from one row to the next. Release 55c67ae began each
- * incarnation at 1.
- */
-const REACH = { atFirst: 2 ** 30, ofRow: 2 ** 22, fromOne: 36 ** 5 } as const;
+/** More numbers than an incarnation uses from one transaction with an outcome row to the next. */
+const REACH = 2 ** 30;
+/** Release 55c67ae began each incarnation at 1, and is taken to have stayed below this number. */
+const REACH_FROM_ONE = 36 ** 5;
 
 /** The distance from this sequence number to the next one in use. */
 export function stepAt(sequence: number): number {
@@ -57,6 +56,7 @@ export interface Giver {
   /** Of its latest incarnations, the earliest first. */
   readonly starts: readonly IncarnationStart[];
   readonly ids: { wasGiven(id: TransactionId): boolean };
+  readonly outcomes: Pick<Outcomes, "lastBefore">;
 }
 
 /** `doubtful`: it may be mistyped, or else is another coordinator's, or lies where all numbers are used. */
@@ -70,8 +70,11 @@ export function verdictOnId(id: TransactionId, giver: Giver): "sound" | "doubtfu
     // A transaction of an earlier release has no record if it was open at the upgrade, or is forgotten.
     if (giver.starts.every((each) => each.incarnation <= incarnation)) return "wrong";
     const start = giver.starts.find((each) => each.incarnation === incarnation);
-    const isReached = start !== undefined && isWithin(sequence, firstOfEarlierRelease(start.boot), REACH.atFirst);
-    return isReached || isWithin(sequence, 1, REACH.fromOne) ? "sound" : "wrong";
+    if (start !== undefined && isWithin(sequence, firstOfEarlierRelease(start.boot), REACH)) return "sound";
+    if (sequence > REACH_FROM_ONE) return "wrong";
+    const last = lastUsedBy(giver, incarnation);
+    if (last === 0) return "doubtful";
+    return last <= REACH_FROM_ONE || last === Infinity ? "sound" : "wrong";
   }
   const passesFor = (name: NodeId): boolean =>
     distanceToChecked(name, incarnation, group === "" ? sequence : sequence - 1) === 0;
@@ -85,12 +88,35 @@ export function verdictOnId(id: TransactionId, giver: Giver): "sound" | "doubtfu
 }
 
 /** Whether one of the giver's incarnations may have come to this number; null: its start is not known. */
-function hasReached({ node, starts, ids }: Giver, incarnation: number, sequence: number): boolean | null {
-  const at = starts.findIndex((each) => each.incarnation === incarnation);
-  const [start, next] = at === -1 ? [] : starts.slice(at);
+function hasReached(giver: Giver, incarnation: number, sequence: number): boolean | null {
+  const start = giver.starts.find((each) => each.incarnation === incarnation);
   if (start === undefined) return null;
-  if (next === undefined) return ids.wasGiven(transactionId(node, incarnation, sequence));
-  return isWithin(sequence, firstSequenceOf(start), REACH.atFirst + (next.sequence - start.sequence) * REACH.ofRow);
+  if (start === giver.starts.at(-1)) return giver.ids.wasGiven(transactionId(giver.node, incarnation, sequence));
+  const first = firstSequenceOf(start);
+  return sequence >= first && sequence < Math.max(first, lastUsedBy(giver, incarnation)) + REACH;
+}
+
+/** The highest number of an earlier incarnation with an outcome; 0: none has one; infinity: all are forgotten. */
+function lastUsedBy({ node, outcomes }: Giver, incarnation: number): number {
+  const last = parseTransactionId(outcomes.lastBefore(transactionId(node, incarnation + 1, 0)));
+  if (last?.coordinator !== node || last.incarnation < incarnation) return 0;
+  return last.incarnation > incarnation ? Infinity : last.sequence;
+}
+
+/** What an acceptor knows of a coordinator. */
+export interface Acquaintance {
+  /** The latest that it has met. An acceptor of 0.24.0 tells 0. */
+  readonly incarnation: number;
+  /** Where the coordinator's ids ended at its last report; "": it has sent none. */
+  readonly idsEnd: TransactionId;
+}
+
+/** Whether the id's coordinator may have given it out. The acceptors themselves refuse the ids that it has closed. */
+export function mayHaveGiven(id: TransactionId, known: Acquaintance): boolean {
+  const [fields, end] = [parseTransactionId(id), parseTransactionId(known.idsEnd)];
+  if (fields === null || known.incarnation === 0) return true;
+  if (fields.incarnation > known.incarnation) return false;
+  return fields.incarnation !== end?.incarnation || fields.sequence < end.sequence + REACH;
 }
 
 function isWithin(sequence: number, first: number, reach: number): boolean {

@@ -123,7 +123,7 @@ export class RequestChecks {
     const { node, starts, sessions, groups } = this.options;
     if (starts.length === 0 || sessions.get(id) !== undefined) return;
     if (this.engine.isLive(id) || this.engine.outcomes.get(id) !== undefined) return;
-    const verdict = verdictOnId(id, this.options);
+    const verdict = verdictOnId(id, { ...this.options, outcomes: this.engine.outcomes });
     const hasOtherGroup = parseTransactionId(id)?.group !== "" && groups.of(id) === null;
     if (!hasOtherGroup && (verdict === "sound" || (verdict === "doubtful" && isOfHolder))) return;
     // Work that waits for a decision goes on asking after this error, until it reaches the id's own coordinator.

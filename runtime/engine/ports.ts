@@ -74,6 +74,8 @@ export interface Archive {
   get(id: TransactionId): StoredOutcome | "unreadable" | undefined;
   /** All outcomes, the latest page first. A page that can't be read gives only its last id. */
   entries(): Iterable<readonly [TransactionId, StoredOutcome | "unreadable"]>;
+  /** An id of the highest page below this id; "": there is none. */
+  lastBefore(id: TransactionId): TransactionId;
   /** The archive's age when outcomes were last added; 0: none were added yet. */
   readonly ageMs: number;
   /** Pages that were added at this age or earlier, the oldest first. If there are many, only some are returned. */

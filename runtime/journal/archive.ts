@@ -58,6 +58,7 @@ export class SqliteArchive implements Archive {
   private readonly remove: Database.Statement<[number]>;
   private readonly ofPage: Database.Statement<[string], PageRow>;
   private readonly before: Database.Statement<[number], PageRow>;
+  private readonly highest: Database.Statement<[string], Pick<PageRow, "last">>;
   private readonly oldest: Database.Statement<[number], ExpiredPage>;
   private readonly ages: Database.Statement<[], { readonly oldest: number | null; readonly newest: number | null }>;
 
@@ -71,6 +72,7 @@ export class SqliteArchive implements Archive {
     this.before = database.prepare(
       "SELECT number, page, last, body FROM nemcon_outcomes WHERE number < ? ORDER BY number DESC LIMIT 1",
     );
+    this.highest = database.prepare("SELECT last FROM nemcon_outcomes WHERE page < ? ORDER BY page DESC LIMIT 1");
     this.oldest = database.prepare(
       `SELECT number, last FROM nemcon_outcomes WHERE age <= ? ORDER BY number LIMIT ${MOST_EXPIRED}`,
     );
@@ -112,6 +114,10 @@ export class SqliteArchive implements Archive {
         if (outcome !== undefined) yield [idOf(page, place), keptOf(outcome)];
       }
     }
+  }
+
+  lastBefore(id: TransactionId): TransactionId {
+    return this.highest.get(pageOf(id))?.last ?? "";
   }
 
   expired(ageMs: number): readonly ExpiredPage[] {

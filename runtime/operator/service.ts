@@ -100,8 +100,9 @@ export function acceptorOperatorService(
 
 /** The other servers, for an operator who asks all of them. */
 export function* knownServers({ engine, addressOf, isNeeded }: AskedNode): Generator<proto.KnownServer> {
-  for (const [node, { role }] of engine.cluster.allPeers())
-    if (isNeeded(node) && !engine.services.isRetired(node)) yield { node, role, address: addressOf(node) };
+  for (const [node, { role, incarnation }] of engine.cluster.allPeers())
+    if (isNeeded(node) && !engine.services.isRetired(node))
+      yield { node, role, address: addressOf(node), incarnation, idsEnd: engine.outcomes.watermark(node)?.below ?? "" };
 }
 
 export function* waitingTransactions(operated: OperatedNode): Generator<WaitingTransaction> {

@@ -172,6 +172,10 @@ function archiveOf(pages: () => readonly Page[]): Archive {
       pages()
         .toReversed()
         .flatMap(({ outcomes }) => [...outcomes].toReversed()),
+    lastBefore: (end) =>
+      pages()
+        .flatMap(({ outcomes }) => [...outcomes.keys()])
+        .reduce((last, id) => (id > last && id < end ? id : last), ""),
     get ageMs() {
       return pages().at(-1)?.ageMs ?? 0;
     },

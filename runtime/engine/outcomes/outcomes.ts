@@ -98,6 +98,14 @@ export class Outcomes {
     return place < 0 ? [] : ids.slice(place + 1);
   }
 
+  /** About the highest id below `end` that has an outcome, or may have had one; "": there is none. */
+  lastBefore(end: TransactionId): TransactionId {
+    const through = this.forgottenThrough(coordinatorOf(end));
+    let last = this.archive?.lastBefore(end) ?? "";
+    for (const id of this.kept.keys()) if (id > last && id < end) last = id;
+    return through > last ? through : last;
+  }
+
   noteConvoy(entry: ConvoyEntry, row: number): void {
     if (entry.members.length === 0) this.convoys.delete(entry.transaction);
     else this.convoys.set(entry.transaction, { entry, row });

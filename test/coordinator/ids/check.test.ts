@@ -1,10 +1,10 @@
 /** No lookup tells a cut, mistyped or foreign id as aborted. */
 
 import { describe, expect, test } from "vitest";
-import { CHECKED_STEP, firstSequenceOf, stepAt, verdictOnId } from "../../../coordinator/ids/check.ts";
+import { CHECKED_STEP, firstSequenceOf, mayHaveGiven, stepAt, verdictOnId } from "../../../coordinator/ids/check.ts";
 import { Ids } from "../../../coordinator/ids/ids.ts";
 import { transactionId, type ProtocolName } from "../../../protocols/index.ts";
-import type { IncarnationStart } from "../../../runtime/engine/index.ts";
+import { Outcomes, type IncarnationStart } from "../../../runtime/engine/index.ts";
 import { idInBlock } from "../../../service/grpc/index.ts";
 import { WITH_ACCEPTORS } from "../stage/cluster.ts";
 import { Stage } from "../stage/stage.ts";
@@ -81,7 +81,11 @@ describe("the verdict on an id without a record", () => {
     { incarnation: 3, boot: 2 ** 20, sequence: 2_000 },
     { incarnation: 4, boot: 2 ** 28, sequence: 2_010 },
   ];
-  const giver = { node: "C", starts, ids: new Ids("C", 4, firstSequenceOf(starts[2]!)) };
+  const giverWith = (...kept: string[]) => {
+    const outcomes = new Outcomes();
+    for (const id of kept) outcomes.add(id, { protocol: "2pc", closed: { participants: [] }, atMs: 0 } as never);
+    return { node: "C", starts, ids: new Ids("C", 4, firstSequenceOf(starts[2]!)), outcomes };
+  };
   /** The id that comes so many after the first one of a start. */
   const idOf = (node: string, incarnation: number, boot: number, later = 0) =>
     transactionId(
@@ -93,8 +97,9 @@ describe("the verdict on an id without a record", () => {
   test.for([
     ["the first of an earlier incarnation", idOf("C", 3, 2 ** 20), "sound"],
     ["one before its start", idOf("C", 3, 2 ** 20, -1), "wrong"],
-    ["one far beyond its few rows", idOf("C", 3, 2 ** 20, 2 ** 26), "wrong"],
-    ["one as far beyond many rows", idOf("C", 2, 2 ** 29, 2 ** 26), "sound"],
+    ["one far beyond its last outcome", idOf("C", 3, 2 ** 20, 2 ** 26), "wrong"],
+    ["one near the last outcome of a busy incarnation", idOf("C", 2, 2 ** 29, 2 ** 27 + 2 ** 24), "sound"],
+    ["one far beyond that outcome", idOf("C", 2, 2 ** 29, 2 ** 27 + 2 ** 25), "wrong"],
     ["one whose start is no longer kept", idOf("C", 1, 7), "sound"],
     ["one that the present incarnation has not reached", idOf("C", 4, 2 ** 28), "wrong"],
     ["one of a later incarnation", idOf("C", 5, 2 ** 28), "doubtful"],
@@ -105,12 +110,41 @@ describe("the verdict on an id without a record", () => {
     ["another coordinator's of 0.24.0", transactionId("D", 3, 5), "doubtful"],
     ["an own one of 0.24.0", transactionId("C", 3, 2 ** 28 + 1), "sound"],
     ["one of 0.24.0 whose start is no longer kept", transactionId("C", 1, 2 ** 28 + 1), "wrong"],
-    ["one of the release that began at 1", transactionId("C", 3, 1), "sound"],
+    ["one of the release that began at 1", transactionId("C", 1, 1), "sound"],
+    ["such a number in an incarnation without outcomes", transactionId("C", 3, 1), "doubtful"],
+    ["such a number in an incarnation with checked ids", transactionId("C", 2, 1), "wrong"],
     ["such a number in the present incarnation", transactionId("C", 4, 1), "wrong"],
-    ["one far beyond that release's numbers", transactionId("C", 3, 36 ** 5 + 1), "wrong"],
+    ["one far beyond that release's numbers", transactionId("C", 1, 36 ** 5 + 1), "wrong"],
     ["one beyond the checked numbers", transactionId("C", 3, 32 * 36 ** 7), "doubtful"],
     ["a text that is no id", "C.0003", "wrong"],
-  ])("%s is judged", ([, id, verdict]) => expect(verdictOnId(id!, giver)).toBe(verdict));
+  ])("%s is judged", ([, id, verdict]) => {
+    const kept = [transactionId("C", 1, 9), idOf("C", 2, 2 ** 29, 2 ** 27), idOf("C", 2, 2 ** 29), idOf("D", 3, 9)];
+    expect(verdictOnId(id!, giverWith(...kept))).toBe(verdict);
+  });
+
+  test("outcomes that were dropped count as those that are kept", () => {
+    const giver = giverWith();
+    const verdicts = () =>
+      [idOf("C", 2, 2 ** 29, 2 ** 27), idOf("C", 2, 2 ** 29, 2 ** 28), transactionId("C", 2, 1)].map((id) =>
+        verdictOnId(id, giver),
+      );
+    giver.outcomes.noteForgotten(idOf("C", 2, 2 ** 29, 2 ** 27));
+    expect(verdicts()).toEqual(["sound", "wrong", "wrong"]);
+    giver.outcomes.noteForgotten(idOf("C", 3, 2 ** 20));
+    expect(verdicts()).toEqual(["sound", "sound", "sound"]);
+  });
+});
+
+test.for([
+  [3, 5_000 + 2 ** 30 - 1, 3, true],
+  [3, 5_000 + 2 ** 30, 3, false],
+  [2, 2 ** 35, 3, true],
+  [4, 2 ** 35, 3, false],
+  [4, 2 ** 35, 4, true],
+  [4, 2 ** 35, 0, true],
+] as const)("an acceptor judges the id %i.%i, having met the incarnation %i", ([of, sequence, incarnation, may]) => {
+  const idsEnd = transactionId("C", 3, 5_000);
+  expect(mayHaveGiven(transactionId("C", of, sequence), { incarnation, idsEnd })).toBe(may);
 });
 
 test("a transaction that was open at the upgrade from 0.24.0 is aborted", async () => {

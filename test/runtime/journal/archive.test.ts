@@ -56,6 +56,10 @@ test("each has its own outcome, wherever its page was begun, and after a restart
   for (const id of [idOf(5_000), transactionId("c-1", 2, 7), transactionId("c-2", 1, 7)])
     expect(journal.archive.get(id)).toBeUndefined();
   expect(journal.archive.ageMs).toBe(1_002);
+  expect([1, 2].map((incarnation) => journal.archive.lastBefore(transactionId("c-1", incarnation, 0)))).toEqual([
+    "",
+    expect.stringMatching(/^c-1\.0001\.000003u/),
+  ]);
 });
 
 test("pages are dropped by their age, and by nothing else", () => {

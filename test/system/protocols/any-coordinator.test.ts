@@ -14,6 +14,8 @@ import { Cluster, eventually, progresses } from "../processes.ts";
 import { settingFor } from "../settings.ts";
 import { call, Stubs } from "../stubs.ts";
 import { transfer, type Transfer } from "../transfers.ts";
+import { Ids } from "../../../coordinator/ids/ids.ts";
+import { parseTransactionId } from "../../../protocols/index.ts";
 
 const TRANSFERS = 400;
 const AT_ONCE = 40;
@@ -162,6 +164,30 @@ test("a name that no acceptor has met begins no ballot, although its id passes t
   await cluster.coordinator.kill();
   const answer = await fetch(`http://${other}/v1/transactions/aa${transaction}`);
   expect(await answer.text()).toContain("No acceptor has met a coordinator aac");
+});
+
+test("an id of another cluster with the same names begins no ballot", async () => {
+  const { own, other } = await open();
+  const transaction = (await client([own]).submit({ branches: branchesOf(between(1)) })).transaction!;
+  const { coordinator, incarnation, sequence, group } = parseTransactionId(transaction)!;
+  for (const { address } of cluster.acceptors) {
+    const stubs = new Stubs(address);
+    const report = () =>
+      call<proto.ListInDoubtResponse__Output>((options, done) => stubs.operator.ListInDoubt({}, options, done));
+    await expect
+      .poll(async () => (await report()).servers.some(({ idsEnd }) => idsEnd > transaction), { timeout: 30_000 })
+      .toBe(true);
+    stubs.close();
+  }
+  await cluster.coordinator.kill();
+  for (const [ofIncarnation, from] of [
+    [incarnation, sequence + 2 ** 31],
+    [incarnation + 1, sequence],
+  ] as const) {
+    const foreign = new Ids(coordinator, ofIncarnation, from).next(group);
+    const answer = await fetch(`http://${other}/v1/transactions/${foreign}`);
+    expect(await answer.text()).toContain(`No acceptor has met a coordinator ${coordinator} that has given out`);
+  }
 });
 
 test("what a coordinator that lives has open is ended by nobody's question elsewhere", async () => {

@@ -6,10 +6,14 @@ export interface KnownServer {
   'node'?: (string);
   'role'?: (string);
   'address'?: (string);
+  'incarnation'?: (number);
+  'idsEnd'?: (string);
 }
 
 export interface KnownServer__Output {
   'node': (string);
   'role': (string);
   'address': (string);
+  'incarnation': (number);
+  'idsEnd': (string);
 }

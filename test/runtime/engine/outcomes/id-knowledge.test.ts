@@ -62,6 +62,7 @@ describe("forgotten ids", () => {
       get: () => undefined,
       entries: () => [[B, "unreadable"]],
       ageMs: 0,
+      lastBefore: () => "",
       expired: () => [],
     });
     expect([[...outcomes.all()], outcomes.isForgotten(A)]).toEqual([[], true]);

@@ -66,7 +66,13 @@ test("the coordinator's word that an id is closed takes what answers late copies
 test("all that is kept is what is in memory, and then what is in the archive", () => {
   const kept = { protocol: "2pc", closed, atMs: 0, sequence: 1 } as const;
   const archived = ["C.0001.00000001", { ...kept, sequence: 0 }] as const;
-  const outcomes = new Outcomes({ get: () => undefined, entries: () => [archived], ageMs: 0, expired: () => [] });
+  const outcomes = new Outcomes({
+    get: () => undefined,
+    entries: () => [archived],
+    ageMs: 0,
+    lastBefore: () => "",
+    expired: () => [],
+  });
   outcomes.add("C.0001.00000002", kept);
   expect([...outcomes.all()].map(([id]) => id)).toEqual(["C.0001.00000002", "C.0001.00000001"]);
 });
@@ -87,7 +93,13 @@ test("what ended in one turn keeps its own outcome, however alike it is", () => 
 });
 
 test("an outcome of the archive that can't be read is a forgotten one, and none that never was", () => {
-  const outcomes = new Outcomes({ get: () => "unreadable", entries: () => [], ageMs: 0, expired: () => [] });
+  const outcomes = new Outcomes({
+    get: () => "unreadable",
+    entries: () => [],
+    ageMs: 0,
+    lastBefore: () => "",
+    expired: () => [],
+  });
   expect(outcomes.get("C.0001.00000001")).toBeUndefined();
   expect(outcomes.forgottenThrough("C")).toBe("C.0001.00000001");
 });
