@@ -34,6 +34,9 @@ type postgresSession struct {
 	inserter *savepoint
 	inserted []string // The tables into which the request has inserted.
 	found    foundStatements
+	// owed ends the latest savepoint. It is sent with the session's next own statement, which saves a round trip.
+	owed       string
+	isPrepared bool
 }
 
 func beginOnPostgres(ctx context.Context, held *heldConnection, _ string) (joiner, error) {
@@ -69,11 +72,25 @@ func (s *postgresSession) prepare(ctx context.Context) error {
 	if err := s.found.tell(ctx, s.heldConnection); err != nil {
 		return err
 	}
-	return s.exec(ctx, s.prepareSQL)
+	// No COMMIT of an ORM follows, so the session needs no empty transaction for it.
+	ending, isLast := strings.CutSuffix(s.prepareSQL, "; BEGIN READ ONLY")
+	err := s.execAfterOwed(ctx, ending)
+	s.isPrepared = isLast && err == nil
+	return err
 }
 
-// close ends the joined transaction, or the empty one that follows its PREPARE.
-func (s *postgresSession) close(ctx context.Context) { s.giveBack(ctx, "ROLLBACK") }
+func (s *postgresSession) close(ctx context.Context) {
+	if s.isPrepared {
+		s.giveBack(ctx)
+	} else {
+		s.giveBack(ctx, "ROLLBACK")
+	}
+}
+
+func (s *postgresSession) execAfterOwed(ctx context.Context, text string) error {
+	text, s.owed = s.owed+text, ""
+	return s.exec(ctx, text)
+}
 
 func (s *postgresSession) read(text string) sqltext.Facts { return sqltext.Read(text) }
 
@@ -81,9 +98,9 @@ func (s *postgresSession) undoesFailedStatements() bool { return false }
 
 func (s *postgresSession) set(ctx context.Context, point *savepoint) error {
 	if point.isReadOnly {
-		return s.exec(ctx, "SAVEPOINT "+point.name+"; SET TRANSACTION READ ONLY")
+		return s.execAfterOwed(ctx, "SAVEPOINT "+point.name+"; SET TRANSACTION READ ONLY")
 	}
-	return s.exec(ctx, "SAVEPOINT "+point.name)
+	return s.execAfterOwed(ctx, "SAVEPOINT "+point.name)
 }
 
 // remember notes what a statement is about to create that a released savepoint would keep.
@@ -117,18 +134,27 @@ func (s *postgresSession) release(ctx context.Context, point *savepoint) error {
 		}
 	}
 	if point.hasCursors {
-		return s.exec(ctx, "CLOSE ALL; RELEASE "+point.name)
+		s.owed += "CLOSE ALL; "
 	}
-	return s.exec(ctx, "RELEASE "+point.name)
+	s.owed += "RELEASE " + point.name + "; "
+	return nil
 }
 
 func (s *postgresSession) rollBack(ctx context.Context, point *savepoint) error {
+	// What is owed lies within this savepoint.
+	s.owed = ""
 	return s.exec(ctx, fmt.Sprintf("ROLLBACK TO %s; RELEASE %[1]s", point.name))
 }
 
 // send indents the statement. pgx keeps prepared statements by their text, on each connection. After one has become
 // stale, the new text makes all connections prepare theirs again, so that a rerun succeeds on any of them.
 func (s *postgresSession) send(ctx context.Context, given statement, _ sqltext.Facts) (*answer, error) {
+	// Only a query that has passed a local transaction leaves its release to that transaction's next statement.
+	if s.owed != "" {
+		if err := s.execAfterOwed(ctx, ""); err != nil {
+			return nil, err
+		}
+	}
 	given.text = strings.Repeat(" ", int(s.db.stalePlans.Load())) + given.text
 	result, err := s.run(ctx, given)
 	if isStalePlan(err) {
@@ -141,7 +167,7 @@ func (s *postgresSession) send(ctx context.Context, given statement, _ sqltext.F
 }
 
 func (s *postgresSession) sendGuarded(ctx context.Context, given statement, facts sqltext.Facts) (*answer, error) {
-	if err := s.exec(ctx, beginGuardSQL); err != nil {
+	if err := s.execAfterOwed(ctx, beginGuardSQL); err != nil {
 		return nil, err
 	}
 	result, err := s.send(ctx, given, facts)
