@@ -32,13 +32,27 @@ var _ interface {
 type sender interface {
 	ExecContext(ctx context.Context, text string, values ...any) (sql.Result, error)
 	QueryContext(ctx context.Context, text string, values ...any) (*sql.Rows, error)
+	PrepareContext(ctx context.Context, text string) (*sql.Stmt, error)
 }
 
 func (c *connection) ExecContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Result, error) {
+	return c.exec(ctx, text, values, func(real sender, values []any) (sql.Result, error) {
+		return real.ExecContext(ctx, text, values...)
+	})
+}
+
+func (c *connection) QueryContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Rows, error) {
+	return c.query(ctx, text, values, func(real sender, values []any) (*sql.Rows, error) {
+		return real.QueryContext(ctx, text, values...)
+	})
+}
+
+func (c *connection) exec(ctx context.Context, text string, values []driver.NamedValue,
+	sendPlainly func(sender, []any) (sql.Result, error)) (driver.Result, error) {
 	given := statement{text: text, values: valuesOf(values)}
 	var counts driver.Result
 	joined, err := c.route(ctx, given, func(real sender) (err error) {
-		counts, err = countsOf(real.ExecContext(ctx, text, given.values...))
+		counts, err = countsOf(sendPlainly(real, given.values))
 		return err
 	})
 	if joined != nil {
@@ -47,11 +61,12 @@ func (c *connection) ExecContext(ctx context.Context, text string, values []driv
 	return counts, err
 }
 
-func (c *connection) QueryContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Rows, error) {
+func (c *connection) query(ctx context.Context, text string, values []driver.NamedValue,
+	sendPlainly func(sender, []any) (*sql.Rows, error)) (driver.Rows, error) {
 	given := statement{text: text, values: valuesOf(values), wantsRows: true}
 	var rows *streamedRows
 	joined, err := c.route(ctx, given, func(real sender) (err error) {
-		rows, err = streamRows(real.QueryContext(ctx, text, given.values...))
+		rows, err = streamRows(sendPlainly(real, given.values))
 		return err
 	})
 	switch {
