@@ -145,6 +145,7 @@ test.for([
 ] as const)("an acceptor judges the id %i.%i, having met the incarnation %i", ([of, sequence, incarnation, may]) => {
   const idsEnd = transactionId("C", 3, 5_000);
   expect(mayHaveGiven(transactionId("C", of, sequence), { incarnation, idsEnd })).toBe(may);
+  expect(mayHaveGiven(transactionId("C", of, sequence), { incarnation: of, idsEnd: "" })).toBe(true);
 });
 
 test("a transaction that was open at the upgrade from 0.24.0 is aborted", async () => {
