@@ -66,10 +66,12 @@ module Nemcon
     private
 
     def abandon(_why) = nil
-    def read(text) = Sql::Mysql.new(text, @modes || [])
     def query(text) = @driver.query(text, PLAIN_ROWS)&.first
     def read_outcome = ask_database(@row.outcome)
     def outside_local_transaction? = @db.open_transactions <= 1
+
+    # A statement passes several of Adapter's methods, and is read once.
+    def read(text) = @latest = @latest&.text == text ? @latest : Sql::Mysql.new(text, @modes || [])
 
     # From 7.1 on, Rails connects at the first use, and then sends a SET that a part would refuse.
     def take_turn = unwatched { @db.extend(Adapter).raw_connection }

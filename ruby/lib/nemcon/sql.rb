@@ -4,6 +4,7 @@ require_relative "sql/assignments"
 require_relative "sql/block"
 require_relative "sql/keywords"
 require_relative "sql/lexer"
+require_relative "sql/lists"
 require_relative "sql/mysql"
 require_relative "sql/tables"
 

@@ -11,7 +11,7 @@ module Nemcon
       WORD = /[a-z_\x80-\xff][\w$\x80-\xff]*+/ni
       NUMBER = /\d++(?:\.\d*+)?|\.\d++/
       SYMBOL = /::|./m
-      # `place` is the range of its bytes.
+      # `place` is the range of its bytes. The first comma of a list's sample has all that was skipped.
       Token = Struct.new(:text, :place)
 
       # The first rule that matches counts. Whatever is left open takes the rest of the text.
@@ -51,16 +51,24 @@ module Nemcon
       def initialize(text, dialect, modes = [])
         @scanner = StringScanner.new(text.b)
         @rules = RULES.fetch(dialect).merge(*MODES.slice(*modes).values)
+        @string_marks = dialect == :mysql && !modes.include?("NO_BACKSLASH_ESCAPES") ? /''?|\\./m : /''?/
       end
 
       def tokens
         @tokens ||= [].tap do |tokens|
           until @scanner.eos?
             start = @scanner.pos
-            text = next_token
-            tokens << Token.new(text, start...@scanner.pos) if text
+            Array(skip_list || next_token).each do |text|
+              tokens << Token.new(text, start...@scanner.pos)
+              start = @scanner.pos
+            end
           end
         end
+      end
+
+      # How many question marks a token stands for.
+      def parameter_count(token)
+        [VALUE, ","].include?(token.text) ? @scanner.string[token.place].scan(@rules[:value]).count("?") : 0
       end
 
       # Returns the tokens of each statement that has any.
@@ -72,9 +80,12 @@ module Nemcon
 
       private
 
+      def skip_list = (Lists.of(@rules[:value]).skip(@scanner) if @scanner.match?(/,/))
+
       # Returns nil for a space or a comment.
       def next_token
         return mark_code_comment(false) if @is_in_code_comment && @scanner.skip("*/")
+        return skip_string if @scanner.skip("'")
 
         kind, = @rules.find { |_kind, pattern| @scanner.skip(pattern) }
         case kind
@@ -86,6 +97,13 @@ module Nemcon
         when :name then %("#{@scanner.matched[1..-2].downcase}")
         else @scanner.scan(WORD)&.downcase || @scanner.scan(NUMBER) || @scanner.scan(SYMBOL)
         end
+      end
+
+      # A search finds the end of a long string several times sooner than the rule for a value.
+      def skip_string
+        nil while @scanner.skip_until(@string_marks) && @scanner.matched_size == 2
+        @scanner.terminate unless @scanner.matched?
+        VALUE
       end
 
       # MySQL runs the text of a comment /*! … */, so only its marks are skipped.

@@ -12,15 +12,17 @@ module Nemcon
       CATALOGS = %w[information_schema performance_schema].freeze
       CHARACTERISTIC = /\A(isolation level \w+( \w+)?|read only|read write)\z/
 
+      attr_reader :text
+
       # @param modes [Array<String>] the connection's sql_mode
       def initialize(text, modes = [])
         super(text, :mysql, modes)
-        @text = text
-        tokens = @lexer.tokens.reject { _1.text == ";" }
-        @places = tokens.map(&:place)
+        @text = text.dup
+        @tokens = @lexer.tokens.reject { _1.text == ";" }
+        @places = @tokens.map(&:place)
         # MySQL reserves its keywords, so one can be a name only within a qualified name, or as a variable.
-        @words = tokens.each_with_index.map do |token, at|
-          is_name = at.positive? && [".", "@"].include?(tokens[at - 1].text) && Lexer.word?(token.text)
+        @words = @tokens.each_with_index.map do |token, at|
+          is_name = at.positive? && [".", "@"].include?(@tokens[at - 1].text) && Lexer.word?(token.text)
           is_name ? %("#{token.text}") : token.text
         end
       end
@@ -84,10 +86,8 @@ module Nemcon
 
         rest = find_outermost(%w[where order limit], set) || @words.size
         with, joined, clauses = kept = [0...verb_at, after_modifiers...set, rest...@words.size]
-        parameters = @words.each_index.select { source(_1) == "?" }
-        own = parameters.zip(binds).select { |at, _bind| kept.any? { _1.cover?(at) } }.map(&:last)
         text = "#{source_of(with)} SELECT 1 FROM #{source_of(joined)} #{source_of(clauses)}"
-        [text.strip, binds.empty? ? [] : own]
+        [text.strip, binds.empty? ? [] : binds_in(kept, binds.dup)]
       end
 
       # Whether it is a query that reads the application's rows from the snapshot.
@@ -133,6 +133,13 @@ module Nemcon
         (from...@words.size).find do |at|
           depth += { "(" => 1, ")" => -1 }.fetch(@words[at], 0)
           depth.zero? && words.include?(@words[at])
+        end
+      end
+
+      def binds_in(ranges, binds)
+        @tokens.each_with_index.flat_map do |token, at|
+          own = binds.shift(@lexer.parameter_count(token))
+          ranges.any? { _1.cover?(at) } ? own : []
         end
       end
 
