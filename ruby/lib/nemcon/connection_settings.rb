@@ -5,8 +5,9 @@ module Nemcon
   # decision has another connection, which gets them for as long as it is checked out.
   class ConnectionSettings
     COMMENTS = %r{(?>\s|--.*|/\*(?m:.*?)\*/)*+}
-    SETS = /\A#{COMMENTS}(re)?set\s/i
-    MAY_CHANGE = /\A#{COMMENTS}((re)?set|rollback)\s/i
+    # Without the lookahead, Ruby would first search the whole text for the word.
+    SETS = /\A#{COMMENTS}(?=(re)?set\s)/i
+    MAY_CHANGE = /\A#{COMMENTS}(?=((re)?set|rollback)\s)/i
     NAME = /\b(?:re)?set\s+(?:session\s+)?([\w."]+)/i
     # PostgreSQL can't list custom settings, so each name that the process sets is added. A value may precede the join.
     NAMES = Concurrent::Map.new.tap { |names| %w[search_path timezone role].each { names[_1] = true } }
