@@ -364,10 +364,12 @@ final class Mysql extends Driver
         }
         $findsRow = function (string $lock) use ($rows, $parameters, $bindings): bool {
             $query = $this->pdo->prepare("$rows $lock");
-            foreach (array_intersect($parameters, array_keys($bindings)) as $at => $parameter) {
-                $query->bindValue(is_int($parameter) ? $at + 1 : $parameter, ...$bindings[$parameter]);
+            foreach ($parameters as $at => $parameter) {
+                if (isset($bindings[$parameter])) {
+                    $query->bindValue(is_int($parameter) ? $at + 1 : $parameter, ...$bindings[$parameter]);
+                }
             }
-            return $query->execute() && $query->fetchAll() !== [];
+            return $query->execute() && $query->fetchAll(PDO::FETCH_COLUMN) !== [];
         };
         try {
             $findsRow('FOR UPDATE NOWAIT');

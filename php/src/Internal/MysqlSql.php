@@ -6,6 +6,7 @@ use Nemcon\Laravel\Internal\Sql\Assignments;
 use Nemcon\Laravel\Internal\Sql\Block;
 use Nemcon\Laravel\Internal\Sql\Dialect;
 use Nemcon\Laravel\Internal\Sql\Lexer;
+use Nemcon\Laravel\Internal\Sql\Lists;
 use Nemcon\Laravel\Internal\Sql\Tables;
 
 /**
@@ -35,7 +36,7 @@ final class MysqlSql extends Sql
     private string $verb;
 
     /** @param list<string> $modes the connection's sql_mode */
-    public function __construct(public readonly string $text, array $modes = [])
+    public function __construct(public readonly string $text, private array $modes = [])
     {
         parent::__construct($text, Dialect::Mysql, $modes);
         $this->blocks = Block::allIn($this->words);
@@ -144,11 +145,12 @@ final class MysqlSql extends Sql
         $rest = $this->findOutermost(['where', 'order', 'limit'], $set) ?? $count;
         [$with, $joined] = [$this->sourceOf(0, $this->verbAt), $this->sourceOf($this->afterModifiers(), $set)];
         [$parameters, $number] = [[], 0];
-        foreach (array_keys($this->words, Lexer::VALUE, true) as $at) {
-            $source = $this->sourceOf($at, $at + 1);
-            $parameter = $source === '?' ? ++$number : ($source[0] === ':' ? $source : null);
-            if ($parameter !== null && ($at < $set || $at >= $rest)) {
-                $parameters[] = $parameter;
+        foreach (array_keys($this->words) as $at) {
+            foreach ($this->valuesAt($at) as $source) {
+                $parameter = $source === '?' ? ++$number : (str_starts_with($source, ':') ? $source : null);
+                if ($parameter !== null && ($at < $set || $at >= $rest)) {
+                    $parameters[] = $parameter;
+                }
             }
         }
         return [trim("$with SELECT 1 FROM $joined {$this->sourceOf($rest, $count)}"), $parameters];
@@ -240,6 +242,16 @@ final class MysqlSql extends Sql
             }
         }
         return null;
+    }
+
+    /** @return list<string> the strings and parameters that a word stands for, as they are written */
+    private function valuesAt(int $at): array
+    {
+        return match ($this->words[$at]) {
+            Lexer::VALUE => [$this->sourceOf($at, $at + 1)],
+            ',' => Lists::of(Dialect::Mysql, $this->modes)->valuesIn($this->sourceOf($at, $at + 1)),
+            default => [],
+        };
     }
 
     /** A space stands for each comment, since the range may begin or end within one that MySQL runs. */

@@ -85,6 +85,11 @@ class Sql
         return array_diff($this->onlyStatement(), $modes) === ['begin'];
     }
 
+    public function sets(): bool
+    {
+        return in_array($this->statements[0][0] ?? '', ['set', 'reset'], true);
+    }
+
     public function setsIsolation(): bool
     {
         return array_slice($this->statements[0] ?? [], 0, 3) === ['set', 'transaction', 'isolation'];

@@ -26,9 +26,22 @@ enum Dialect
         };
     }
 
+    /** A part of a pattern that ignores case. */
     public function parameter(): string
     {
-        return $this === self::Sqlite ? '/\?\d*|[:@$]\w+/A' : '/\?|\$\d+|(?<!\w):[a-z_]\w*/Ai';
+        return $this === self::Sqlite ? '\?\d*+|[:@$]\w++' : '\?|\$\d++|(?<!\w):[a-z_]\w*+';
+    }
+
+    /**
+     * A part of a pattern, for a parameter or a closed string in single quotes.
+     *
+     * @param list<string> $modes MySQL's sql_mode
+     */
+    public function value(array $modes): string
+    {
+        $escaped = "'(?:[^'\\\\]++|\\\\.|'')*+'";
+        $string = $this->hasEscapes($modes) ? $escaped : "(?:'[^']*+')++";
+        return "(?:{$this->parameter()}|$string" . ($this === self::Postgres ? "|e$escaped)" : ')');
     }
 
     /** @return list<string> the marks that open a string */

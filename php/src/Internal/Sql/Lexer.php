@@ -2,6 +2,8 @@
 
 namespace Nemcon\Laravel\Internal\Sql;
 
+use RuntimeException;
+
 /**
  * Splits SQL into tokens, so that no word in a string or a comment counts. A token is a word in lower case, a quoted
  * name in double quotes, a number, a symbol, or VALUE for any string or parameter.
@@ -11,6 +13,8 @@ namespace Nemcon\Laravel\Internal\Sql;
 final class Lexer
 {
     public const VALUE = '?';
+    /** A pattern that repeats a group sees only so much of the text, which keeps it far from PCRE's limits. */
+    public const WINDOW_BYTES = 16_384;
     private const OTHER = '/[a-z_\x80-\xff][\w$\x80-\xff]*|\d+(?:\.\d*)?|\.\d+|::|./Asi';
     private const DOLLAR_QUOTE = '/\$(?:[a-z_\x80-\xff][\w\x80-\xff]*)?\$/Ai';
 
@@ -23,15 +27,16 @@ final class Lexer
 
     /**
      * @param list<string> $modes MySQL's sql_mode
-     * @return iterable<array{string, int, int}> each token, with the places where it begins and ends
+     * @return iterable<array{string, int, int}> each token, with the places where it begins and ends. The first comma
+     *     of a list's sample has all that was skipped.
      */
     public static function tokens(string $text, Dialect $dialect, array $modes = []): iterable
     {
         $lexer = new self($text, $dialect, $modes);
         while (($start = $lexer->at) < strlen($text)) {
-            $token = $lexer->nextToken();
-            if ($token !== null) {
+            foreach ($lexer->skipList() ?? (array) $lexer->nextToken() as $token) {
                 yield [$token, $start, $lexer->at];
+                $start = $lexer->at;
             }
         }
     }
@@ -45,6 +50,17 @@ final class Lexer
     public static function name(string $token): ?string
     {
         return str_starts_with($token, '"') ? substr($token, 1, -1) : (self::isWord($token) ? $token : null);
+    }
+
+    /** @return ?list<string> the sample of what it has skipped */
+    private function skipList(): ?array
+    {
+        if ($this->text[$this->at] !== ',') {
+            return null;
+        }
+        [$length, $sample] = Lists::of($this->dialect, $this->modes)->at($this->text, $this->at) ?? [0, null];
+        $this->at += $length;
+        return $sample;
     }
 
     /** @return ?string null for a space or a comment */
@@ -63,7 +79,7 @@ final class Lexer
         } elseif ($isPostgres && ($mark = $this->scan(self::DOLLAR_QUOTE))) {
             $end = strpos($this->text, $mark, $this->at);
             $this->at = $end === false ? strlen($this->text) : $end + strlen($mark);
-        } elseif ($this->scan($this->dialect->parameter()) === null) {
+        } elseif ($this->scan("/{$this->dialect->parameter()}/Ai") === null) {
             return strtolower($this->scan(self::OTHER));
         }
         return self::VALUE;
@@ -78,18 +94,16 @@ final class Lexer
         return $found[0];
     }
 
-    /** A loop finds the end, since a regular expression would run out of stack in a value of many megabytes. */
     private function scanQuoted(string $closing, bool $hasEscapes): string
     {
         $start = ++$this->at;
-        while (true) {
-            $this->at += strcspn($this->text, $hasEscapes ? "$closing\\" : $closing, $this->at);
-            $pair = substr($this->text, $this->at, 2);
-            if (!str_starts_with($pair, '\\') && $pair !== $closing . $closing) {
-                return substr($this->text, $start, $this->at++ - $start);
-            }
-            $this->at += strlen($pair);
-        }
+        $content = $hasEscapes ? "[^$closing\\\\]++|\\\\." : "[^$closing]++";
+        do {
+            $window = substr($this->text, $this->at, self::WINDOW_BYTES);
+            preg_match("/(?:$content|$closing$closing)*+/As", $window, $found);
+            $this->at += $length = strlen($found[0] ?? throw new RuntimeException('nemcon: ' . preg_last_error_msg()));
+        } while ($length > 0);
+        return substr($this->text, $start, $this->at++ - $start);
     }
 
     /** MySQL runs the text of a comment that begins with an exclamation mark, so only its marks are skipped. */
