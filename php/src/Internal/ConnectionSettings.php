@@ -14,7 +14,6 @@ use PDOException;
  */
 final class ConnectionSettings
 {
-    private const SETS = '~^(?:\s|--.*|/\*(?s:.*?)\*/)*+(?:re)?set\s~i';
     private const NAME = '/\b(?:re)?set\s+(?:session\s+)?([\w."]+)/i';
     /** These have statements of their own, such as SET SCHEMA. */
     private const USUAL_NAMES = ['search_path', 'timezone', 'role'];
@@ -29,10 +28,10 @@ final class ConnectionSettings
     {
     }
 
-    /** Runs before the statement. */
+    /** Runs before a SET or a RESET. */
     public function noteStatement(string $text): void
     {
-        if (preg_match(self::SETS, $text) && preg_match_all(self::NAME, $text, $found)) {
+        if (preg_match_all(self::NAME, $text, $found)) {
             $names = [...self::USUAL_NAMES, ...str_replace('"', '', array_map(strtolower(...), $found[1]))];
             $this->first += $this->readIfPossible(array_diff($names, array_keys($this->first)));
             $this->mayHaveChanged = true;

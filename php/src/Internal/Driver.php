@@ -19,6 +19,8 @@ abstract class Driver
     private static ?self $atShutdown = null;
 
     public bool $isInLocalTransaction = false;
+    /** A statement that is sent with the package's next one, which saves a round trip. */
+    protected ?string $owed = null;
     private bool $hasBegun = false;
 
     public function __construct(protected Part $part, protected PDO $pdo, protected string $ticket)
@@ -54,9 +56,11 @@ abstract class Driver
     {
         $sql = $this->check($text);
         if ($savepoint = $sql->savepoint()) {
+            // A later release would also end the application's savepoint.
+            $this->part->failingOnError($this->exec(...));
             return tap($this->failingOnOutage($send), fn () => $this->part->noteSavepoint(...$savepoint));
         }
-        $this->part->noteStatement($text);
+        $sql->sets() && $this->part->noteStatement($text);
         return $this->execute($sql, $send, $statement);
     }
 
@@ -156,8 +160,15 @@ abstract class Driver
         return $this->part->failingOnError(fn () => array_reduce($statements, $run));
     }
 
+    /** Sends what is owed and these statements as one text. */
+    protected function exec(string ...$statements): void
+    {
+        [$text, $this->owed] = [implode('; ', array_filter([$this->owed, ...$statements])), null];
+        $text === '' || $this->pdo->exec($text);
+    }
+
     private function run(string ...$statements): void
     {
-        $this->part->failingOnError(fn () => array_map($this->pdo->exec(...), $statements));
+        $this->part->failingOnError(fn () => array_map($this->exec(...), $statements));
     }
 }

@@ -19,6 +19,11 @@ final class Postgres extends Driver
 {
     private const OLD_SNAPSHOT = 'The request reads after an INSERT that may serve as a lock, but its snapshot is '
         . 'older than that row. Use the isolation level read committed, or the setting one_snapshot.';
+    /** Between these two, a statement fails where it would wait for a lock. */
+    private const BEGIN_GUARD = "SELECT set_config('nemcon.lock_timeout', current_setting('lock_timeout'), true), "
+        . "set_config('lock_timeout', '1', true)";
+    private const END_GUARD = "SELECT set_config('lock_timeout', current_setting('nemcon.lock_timeout'), true); "
+        . 'RELEASE nemcon';
     private const MOST_STATEMENTS = 1000;
     private const LONGEST_STATEMENT = 10_000;
     private const LONGEST_KEY = 200;
@@ -85,7 +90,7 @@ final class Postgres extends Driver
             $list = json_encode($this->found, JSON_INVALID_UTF8_SUBSTITUTE);
             $this->pdo->prepare("SELECT set_config('nemcon.statements', ?, true)")->execute([$list]);
         }
-        $this->pdo->exec($this->last);
+        $this->exec($this->last);
         $this->rollBack();
     }
 
@@ -162,14 +167,17 @@ final class Postgres extends Driver
     /** Outside a local transaction, an error undoes only its statement. */
     private function withStatementSavepoint(Closure $send): mixed
     {
-        return $this->isInLocalTransaction ? $send() : $this->inSavepoint($send);
+        if ($this->isInLocalTransaction) {
+            return $send();
+        }
+        return tap($this->inSavepoint($send), fn () => $this->owed = 'RELEASE nemcon');
     }
 
-    private function inSavepoint(Closure $send): mixed
+    private function inSavepoint(Closure $send, string ...$first): mixed
     {
-        $this->pdo->exec('SAVEPOINT nemcon');
+        $this->exec('SAVEPOINT nemcon', ...$first);
         try {
-            return tap($send(), fn () => $this->pdo->exec('RELEASE nemcon'));
+            return $send();
         } catch (PDOException $error) {
             $this->part->failingOnError(fn () => $this->pdo->exec('ROLLBACK TO nemcon; RELEASE nemcon'));
             throw $error;
@@ -180,10 +188,7 @@ final class Postgres extends Driver
     private function guarded(Closure $send, ?PDOStatement $statement): mixed
     {
         try {
-            return $this->inSavepoint(function () use ($send) {
-                $usual = $this->query("SELECT current_setting('lock_timeout'), set_config('lock_timeout', '1', true)");
-                return tap($send(), fn () => $this->pdo->exec("SET LOCAL lock_timeout = {$this->pdo->quote($usual)}"));
-            });
+            return $this->inSavepoint(fn () => tap($send(), fn () => $this->exec(self::END_GUARD)), self::BEGIN_GUARD);
         } catch (PDOException $error) {
             // The second run waits for the holder, or repeats the error. If it changes no row, a version has noticed.
             $result = $this->withStatementSavepoint($send);
