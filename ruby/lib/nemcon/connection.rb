@@ -3,6 +3,9 @@
 module Nemcon
   # Shows every statement of Active Record to the part.
   module Connection
+    HOOKS = %i[log transaction expire add_transaction_record prepared_statements_disabled_cache type_casted_binds]
+            .freeze
+
     attr_accessor :nemcon_part
 
     # Rails refuses a level in a savepoint, and from 8.1 on ignores it.

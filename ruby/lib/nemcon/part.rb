@@ -197,7 +197,7 @@ module Nemcon
       @statement_count += 1
       @are_settings_known = false if ConnectionSettings.changed_by?(text)
       sql = read(text)
-      return send.call if sql.savepoint? && open?
+      return send_savepoint(text, &send) if sql.savepoint? && open?
       raise @failure if @failure
 
       refuse("The request's connection was used in another thread.") unless Thread.current == @thread
@@ -226,6 +226,8 @@ module Nemcon
     def read(text) = Sql.of(@db, text)
 
     def read_outcome = nil
+
+    def send_savepoint(_text) = yield
 
     # The connection may have been lost while nemcon was asked.
     def ask_database(query)

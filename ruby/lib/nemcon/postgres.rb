@@ -8,11 +8,28 @@ module Nemcon
     ADAPTERS = %w[PostgreSQL PostGIS].freeze
     LEVELS = ["read uncommitted", "read committed", "repeatable read", "serializable"].freeze
     JOIN = "SELECT nemcon.join_checked($1), current_setting('transaction_isolation'), txid_current()"
+    # Between these two, a statement fails where it would wait for a lock.
+    BEGIN_GUARD = "SELECT set_config('nemcon.lock_timeout', current_setting('lock_timeout'), true), " \
+                  "set_config('lock_timeout', '1', true)"
+    END_GUARD = "SELECT set_config('lock_timeout', current_setting('nemcon.lock_timeout'), true); RELEASE nemcon"
     MOST_STATEMENTS = 1000
     LONGEST_STATEMENT = 10_000
     LONGEST_KEY = 200
     OLD_SNAPSHOT = "The request reads after an INSERT that may serve as a lock, but its snapshot is older than that " \
                    "row. Use the isolation level read committed, or set config.nemcon.one_snapshot."
+
+    # Rails never prepares a write, so it keeps its bound values. A large one would cost many times more in the text.
+    module Adapter
+      %i[insert update].each do |name|
+        define_method(name) do |*arguments, &block|
+          was_unprepared = nemcon_part && prepared_statements_disabled_cache.delete?(object_id)
+          super(*arguments, &block)
+        ensure
+          prepared_statements_disabled_cache.add(object_id) if was_unprepared
+        end
+        ruby2_keywords name
+      end
+    end
 
     def statement(text, binds) = super.tap { note_found(text, binds, _1) if @last&.include?("refuse_unseen_reads") }
 
@@ -27,14 +44,30 @@ module Nemcon
 
     private
 
-    def take_turn = nil
+    def take_turn = @db.extend(Adapter)
     def abandon(_why) = nil
     def join = (@last, @level, @number = @driver.exec_params(JOIN, [@ticket]).values.first)
     def query(sql) = @driver.exec(sql).values.dig(0, 0)
 
     def prepare
       @driver.exec_params("SELECT set_config('nemcon.statements', $1, true)", [JSON.generate(@found)]) if @found
-      query(@last)
+      query_after_release(@last)
+    end
+
+    # The savepoint of a lone statement is released with the gem's next one, which saves a round trip. Rails' local
+    # transactions begin and end within it meanwhile.
+    def query_after_release(*statements)
+      if @owes_release && @db.open_transactions == 1
+        @owes_release = false
+        statements.unshift("RELEASE nemcon")
+      end
+      failing_part_on_error { query(statements.join("; ")) } if statements.any?
+    end
+
+    # A release would also end the later savepoints that the application sets by SQL.
+    def send_savepoint(text)
+      query_after_release unless text.b.include?("active_record_")
+      yield
     end
 
     def read_outcome
@@ -49,7 +82,7 @@ module Nemcon
     def note_found(text, binds, result)
       return unless result.try(:cmd_tuples)&.positive? && text?(text, LONGEST_STATEMENT)
 
-      keys = binds.map { _1.try(:value_for_database) || _1 }.map { _1 if _1.is_a?(Integer) || text?(_1, LONGEST_KEY) }
+      keys = @db.send(:type_casted_binds, binds).map { _1 if _1.is_a?(Integer) || text?(_1, LONGEST_KEY) }
       @found << [text, *keys] if (@found ||= []).size < MOST_STATEMENTS
     end
 
@@ -84,7 +117,8 @@ module Nemcon
       check_snapshot(sql) if LEVELS.last(2).include?(@level) && !Rails.configuration.nemcon.one_snapshot
       return guarded(&send) if @has_read && sql.overwrites? && @driver.transaction_status == PG::PQTRANS_INTRANS
 
-      with_statement_savepoint(&send)
+      # SET TRANSACTION READ ONLY lasts until the release.
+      with_statement_savepoint(&send).tap { query_after_release if sql.sets? }
     rescue StandardError => e
       fail_for_stale_statement if Errors.stale_statement?(e)
       Errors.outage?(e) || Errors.sql_state(e)&.match?(/\A(40...|25001|2D000)\z/) ? fail_with(e) : raise
@@ -111,24 +145,23 @@ module Nemcon
     end
 
     # Outside a local transaction, an error undoes only its statement.
-    def with_statement_savepoint(&send) = @db.open_transactions > 1 ? send.call : in_savepoint(&send)
+    def with_statement_savepoint(&send)
+      @db.open_transactions > 1 ? send.call : in_savepoint(&send).tap { @owes_release = true }
+    end
 
-    def in_savepoint
-      failing_part_on_error { query("SAVEPOINT nemcon") }
+    def in_savepoint(*first)
+      query_after_release("SAVEPOINT nemcon", *first)
       begin
         yield
       rescue StandardError
         failing_part_on_error { query("ROLLBACK TO nemcon; RELEASE nemcon") }
         raise
-      end.tap { failing_part_on_error { query("RELEASE nemcon") } }
+      end
     end
 
     # A value that is written back to a locked row may stem from before the write of the lock's holder.
     def guarded(&send)
-      in_savepoint do
-        timeout = query("SELECT current_setting('lock_timeout'), set_config('lock_timeout', '1', true)")
-        send.call.tap { query("SET LOCAL lock_timeout = #{@driver.escape_literal(timeout)}") }
-      end
+      in_savepoint(BEGIN_GUARD) { send.call.tap { query(END_GUARD) } }
     rescue StandardError => e
       # The second run waits for the holder, or repeats the error. If it changes no row, a version column has noticed.
       result = with_statement_savepoint(&send)

@@ -63,7 +63,7 @@ module Nemcon
       collections = ActiveRecord::Associations::CollectionAssociation
       Requirements.prepend_to(collections, EarlierRecords::Collection::USES, EarlierRecords::Collection)
       Requirements.prepend_to(ActiveRecord::SchemaDumper, %i[ignored?], SchemaDump)
-      Requirements.prepend_to(adapters::AbstractAdapter, %i[log transaction expire add_transaction_record], Connection)
+      Requirements.prepend_to(adapters::AbstractAdapter, Connection::HOOKS, Connection)
       Requirements.prepend_to(adapters::ConnectionHandler, %i[retrieve_connection_pool], Replicas)
       adapters::AbstractAdapter.include(ConnectionSettings::Checkout)
       if ActiveRecord.version >= Gem::Version.new("7.2")
