@@ -3,25 +3,25 @@
  * session's scans of each table, and the call may account for scans by the statements that have caused them.
  */
 
-/** Version 3 only adds the check for second calls, so the other functions need not be replaced for it. */
-export const CHECKS_VERSION = 3;
+/** Version 7 finds the tables in a time that grows with the locks, and not with their square. */
+export const CHECKS_VERSION = 7;
 /** Version 6 accepts statements that name a row by its key. */
 export const BY_KEY_VERSION = 6;
 
 /**
  * The tables that the prepared parts with this prefix have written, each with this session's count of scans. A rollback to
- * a savepoint releases a read's lock, and leaves that count. An INSERT alone scans nothing.
+ * a savepoint releases a read's lock, and leaves that count. An INSERT alone scans nothing. Arrays stand in the place of
+ * joins, since the planner takes these functions for tiny tables, and would compare all locks with each other.
  */
 export const UNSEEN_TABLES = `
 CREATE OR REPLACE FUNCTION nemcon.unseen_tables(prefix text) RETURNS TABLE (id oid, scans bigint) LANGUAGE sql AS $$
 -- version ${CHECKS_VERSION}
-WITH locks AS MATERIALIZED (SELECT * FROM pg_locks)
+WITH locks AS MATERIALIZED (SELECT relation, transactionid, virtualtransaction, mode FROM pg_locks WHERE pid IS NULL)
 SELECT written.oid, ${scansOf("written.oid")} FROM pg_class written
-WHERE relkind IN ('r', 'm') AND relnamespace <> 'nemcon'::regnamespace AND written.oid IN (
-  SELECT held.relation FROM pg_prepared_xacts part
-    JOIN locks own ON own.transactionid = part.transaction AND own.pid IS NULL
-    JOIN locks held ON held.virtualtransaction = own.virtualtransaction AND held.pid IS NULL
-  WHERE starts_with(gid, prefix) AND held.mode IN ('RowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock'))
+WHERE relkind IN ('r', 'm') AND relnamespace <> 'nemcon'::regnamespace AND written.oid = ANY (ARRAY(
+  SELECT DISTINCT relation FROM locks WHERE mode IN ('RowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
+    AND virtualtransaction = ANY (ARRAY(SELECT virtualtransaction FROM locks
+      WHERE transactionid = ANY (ARRAY(SELECT transaction FROM pg_prepared_xact() WHERE starts_with(gid, prefix)))))))
 $$`;
 
 /** A string, a quoted name, a comment without a nested one, a parameter, a number, a word, or any other character. */

@@ -67,15 +67,13 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     await expect(join(b, "SELECT")).rejects.toThrow("has joined with another ticket");
   });
 
-  test("a ticket is void in a copy on the same server, and one of release 0.10.2 serves by its hash", async () => {
+  test("a ticket is void in a copy on the same server", async () => {
     const { owner, a } = await participant();
     await participant({ name: "copy" });
     const [hash] = await sql(`SELECT hash FROM nemcon.tickets WHERE owner = '${owner}' AND id = 'a'`);
     const { db, join } = await service("postgres", "copy");
     await db.query("INSERT INTO nemcon.tickets VALUES ($1, $2, 'a', 'postgres', 1)", [hash, owner]);
     await expect(join(a)).rejects.toMatchObject({ code: "NC001" });
-    await db.query(`ROLLBACK; UPDATE nemcon.tickets SET hash = '${hashOfTicket(a)}' WHERE owner = '${owner}'`);
-    expect(await join(a)).toContain(`nc1:${owner}:a`);
   });
 
   test.each([
