@@ -15,7 +15,7 @@ export interface RequestOrigin {
 }
 
 export const NO_ORIGIN: RequestOrigin = { request: "", key: "", traceId: "" };
-const MOST_CHARACTERS = 255;
+const MOST_CHARACTERS = 256;
 
 /** An option of `transact`. */
 export const ORIGIN: unique symbol = Symbol.for("nemcon.origin");

@@ -14,7 +14,7 @@ export interface RequestContent {
 /** The IETF's draft quotes the key, and most clients do not. @returns null: the header is malformed */
 export function keyIn(header: string): string | null {
   const key = /^"((?:[^"\\]|\\["\\])*)"$/.exec(header)?.[1]?.replaceAll(/\\(.)/g, "$1") ?? header;
-  return /^[ -~]{1,255}$/.test(key) ? key : null;
+  return /^[ -~]{1,256}$/.test(key) ? key : null;
 }
 
 /** The user may be a credential, so only a hash leaves the process. A key has no line break, so no two pairs look alike. */

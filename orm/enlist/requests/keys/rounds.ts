@@ -64,7 +64,7 @@ export class KeyRounds {
   async answer<Answer>(request: RequestWithKey<Answer>): Promise<Answer | WholeResponse> {
     const key = keyIn(request.header);
     if (key === null)
-      return refusal(400, "INVALID_REQUEST", "An Idempotency-Key has 1 to 255 printable ASCII characters.");
+      return refusal(400, "INVALID_REQUEST", "An Idempotency-Key has 1 to 256 printable ASCII characters.");
     const body = await request.readBody();
     if ("status" in body) return body;
     if (request.user === "")

@@ -220,8 +220,8 @@ def _key_in(header: str) -> str:
     if header.startswith('"'):
         quoted = re.fullmatch(r'"((?:[^"\\]|\\["\\])*)"', header)
         key = re.sub(r"\\(.)", r"\1", quoted[1]) if quoted else ""
-    if not re.fullmatch("[ -~]{1,255}", key):
-        raise Refusal(400, "INVALID_REQUEST", "An Idempotency-Key has 1 to 255 printable ASCII characters.")
+    if not re.fullmatch("[ -~]{1,256}", key):
+        raise Refusal(400, "INVALID_REQUEST", "An Idempotency-Key has 1 to 256 printable ASCII characters.")
     return key
 
 

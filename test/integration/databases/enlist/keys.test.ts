@@ -418,10 +418,11 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const { post, key, url } = await counting();
     const withKey = (text: string) => post({ headers: { "idempotency-key": text } });
     expect([await withKey(`${key}"`), await withKey(`"${key}\\""`)]).toEqual(["200 1", "200 1 again"]);
-    for (const bad of ["", '""', "ä", "k".repeat(256)]) expect(await withKey(bad)).toBe("400 INVALID_REQUEST");
+    for (const bad of ["", '""', "ä", "k".repeat(257)]) expect(await withKey(bad)).toBe("400 INVALID_REQUEST");
     expect(await post({ headers: { authorization: "" } })).toBe("401 UNAUTHENTICATED");
     for (const run of [2, 3]) expect(await post({ method: "GET", body: null })).toBe(`200 ${run}`);
     expect(await (await fetch(url, { method: "POST" })).text()).toBe("4");
+    expect(await withKey(key.padEnd(256, "k"))).toBe("200 5");
   });
 
   test.each([() => ({ id: 1 }), () => Promise.reject(new Error("secret"))])(
