@@ -61,7 +61,8 @@ def test_the_recording_path_does_not_stay_in_the_pool() -> None:
     assert stack.auto("SHOW search_path") == before
 
 
-def test_what_is_not_recorded_aborts(sync_api: Alchemy) -> None:
+def test_what_is_not_recorded_aborts(sync_api: Alchemy, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("nemcon._routes.schema.SCHEMA_LASTS_S", 0)
     sync_api.aborts(partial(sync_api.auto, "SELECT pg_catalog.pg_notify('jobs', '')"), "brokers.md")
     admin.execute("ALTER FUNCTION nemcon_notify.notification_survey RENAME TO hidden")
     try:

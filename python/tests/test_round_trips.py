@@ -1,5 +1,6 @@
 """What a joined request sends to its database beyond its own statements."""
 
+import math
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -39,3 +40,30 @@ def test_a_deferred_constraint_that_the_request_creates_is_checked_at_its_commit
         sync_api.auto("DROP TABLE seat")
 
     sync_api.keeps_meaning(handler, [])
+
+
+@pytest.mark.usefixtures("nothing_deferrable")
+def test_the_catalog_is_read_again_after_a_new_function_or_a_second(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    stack = Alchemy("psycopg")
+    with stack.engine.connect() as connection:
+        driver: Any = connection.connection.driver_connection
+
+    def reads_catalog() -> bool:
+        with (tmp_path / "trace").open("w") as file:
+            driver.pgconn.trace(file.fileno())
+            stack.order(lambda: stack.auto("SELECT 1"))
+            driver.pgconn.untrace()
+        trace = (tmp_path / "trace").read_text()
+        assert "pg_stat_get_xact_numscans" not in trace
+        return "condeferrable" in trace
+
+    monkeypatch.setattr("nemcon._routes.schema.SCHEMA_LASTS_S", math.inf)
+    assert [reads_catalog(), reads_catalog()] == [True, False]
+    admin.execute("CREATE FUNCTION pg_temp.newer() RETURNS int RETURN 1")
+    assert [reads_catalog(), reads_catalog()] == [True, False]
+    admin.execute("DROP FUNCTION pg_temp.newer")
+    assert reads_catalog()
+    monkeypatch.setattr("nemcon._routes.schema.SCHEMA_LASTS_S", 0)
+    assert reads_catalog()

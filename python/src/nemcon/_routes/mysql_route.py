@@ -27,7 +27,8 @@ from .._errors import (
     mysql_error_number,
 )
 from .guard import lost_update
-from .route import NO_SCHEMA, FailingScope, Route, Sender
+from .route import FailingScope, Route, Sender
+from .schema import NO_SCHEMA
 
 TICKET = """SELECT state, first, last, abandon, outcome, unsafe_tables, @@transaction_isolation, @@sql_mode, DATABASE()
   FROM nemcon_tickets WHERE hash = SHA2(%s, 256)"""

@@ -3,6 +3,7 @@ Each part is a database transaction of its own, and does not see what the other 
 This finds the tables where that may have changed a result.
 """
 
+import weakref
 from typing import NamedTuple
 
 from .._core.source import NEEDS_SIDECAR, Borrowed, Source
@@ -13,7 +14,8 @@ from .._errors import NemconError, sql_state
 # PostgreSQL's own locks do not tell: a DELETE with a cached plan may leave the same ones as an INSERT.
 INSERT_MARK = 1852140899
 
-# A session's counts of scans may include its earlier transactions, so a part notes them when it joins.
+# A session's counts of scans may include its earlier transactions, so a part that may meet others notes them
+# when it joins. Without that note, an earlier transaction's scan counts as the part's own, which only costs a rerun.
 SCANS = """SELECT coalesce(jsonb_object_agg(oid, pg_stat_get_xact_numscans(oid))::text, 'null') FROM pg_class
   WHERE oid >= 16384 AND pg_stat_get_xact_numscans(oid) > 0"""
 
@@ -27,33 +29,39 @@ HAVING every(mode = 'RowExclusiveLock') AND current_setting('track_counts')::boo
   SELECT FROM (SELECT relation UNION ALL SELECT indexrelid FROM pg_index WHERE indrelid = relation) scanned (id)
   WHERE pg_stat_get_xact_numscans(id) <> coalesce(({{}}::jsonb ->> id::text)::bigint, 0))"""
 
-THEIR_USE = f"""WITH held AS (SELECT * FROM pg_locks WHERE pid IS NULL)
-SELECT gid, c.oid::text, bool_or(held.mode IN ('RowExclusiveLock', 'AccessExclusiveLock')),
-  bool_or((own.virtualtransaction, c.oid) IN (
-    SELECT virtualtransaction, objid FROM held WHERE locktype = 'advisory' AND classid = {INSERT_MARK}))
-FROM pg_prepared_xacts p JOIN held own ON own.transactionid = p.transaction
-  JOIN held ON held.virtualtransaction = own.virtualtransaction JOIN pg_class c ON c.oid = held.relation
-WHERE starts_with(gid, {{}}) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace GROUP BY 1, 2"""
+# This makes `held` the locks of the prepared parts with a prefix, each with its part's name. Objects stand in the place
+# of joins, since the planner takes these functions for tiny tables, and would compare all locks.
+HELD = """WITH locks AS (SELECT * FROM pg_locks),
+parts AS (SELECT jsonb_object_agg(transaction::text, gid) AS names FROM pg_prepared_xact() WHERE starts_with(gid, {})),
+holders AS (SELECT jsonb_object_agg(virtualtransaction, name) AS names FROM (SELECT virtualtransaction,
+  (TABLE parts) ->> transactionid::text AS name FROM locks WHERE pid IS NULL) named WHERE name IS NOT NULL),
+held AS (SELECT * FROM (SELECT *, (TABLE holders) ->> virtualtransaction AS gid FROM locks WHERE pid IS NULL) named
+  WHERE gid IS NOT NULL)"""
+
+THEIR_USE = f"""{HELD}
+SELECT gid, oid::text, is_written, is_marked FROM pg_class JOIN (
+  SELECT gid, coalesce(relation, objid) AS id, bool_or(relation IS NULL) AS is_marked,
+    bool_or(mode IN ('RowExclusiveLock', 'AccessExclusiveLock')) AS is_written
+  FROM held WHERE relation IS NOT NULL OR locktype = 'advisory' AND classid = {INSERT_MARK} GROUP BY 1, 2
+) used ON oid = id WHERE relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace"""
 
 # This stands in the place of a table's name.
 ADVISORY_LOCK = "an advisory lock"
 
 # What the prepared parts have locked, and whether this session uses it too, as through a view.
-THEIR_LOCKS = f"""WITH locks AS (SELECT * FROM pg_locks)
+THEIR_LOCKS = f"""{HELD}
 SELECT coalesce(lower(relname), '{ADVISORY_LOCK}'),
   EXISTS (SELECT FROM locks WHERE pid = pg_backend_pid() AND relation = c.oid AND mode = 'RowShareLock')
-FROM pg_prepared_xacts p JOIN locks own ON own.transactionid = p.transaction AND own.pid IS NULL
-  JOIN locks held ON held.virtualtransaction = own.virtualtransaction AND held.pid IS NULL
-  LEFT JOIN pg_class c ON c.oid = held.relation
-WHERE starts_with(gid, {{}}) AND (held.locktype = 'advisory' AND held.classid <> {INSERT_MARK}
-  OR held.mode <> 'AccessShareLock' AND relkind IN ('r', 'p', 'v') AND relnamespace <> 'nemcon'::regnamespace)"""
+FROM held LEFT JOIN pg_class c ON c.oid = held.relation
+WHERE held.locktype = 'advisory' AND held.classid <> {INSERT_MARK}
+  OR held.mode <> 'AccessShareLock' AND relkind IN ('r', 'p', 'v') AND relnamespace <> 'nemcon'::regnamespace"""
 
 # A running part has deleted its ticket's row, and so is the row's xmax.
-WRITTEN_BY_RUNNING = """WITH locks AS (SELECT * FROM pg_locks)
-SELECT DISTINCT c.oid::text FROM nemcon.tickets t
-  JOIN locks own ON own.transactionid = t.xmax AND own.mode = 'ExclusiveLock' AND own.pid <> pg_backend_pid()
-  JOIN locks held ON held.pid = own.pid AND held.mode = 'RowExclusiveLock' JOIN pg_class c ON c.oid = held.relation
-WHERE starts_with('nc1:' || t.owner || ':' || t.id, {}) AND relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace"""
+WRITTEN_BY_RUNNING = """WITH locks AS (SELECT * FROM pg_locks WHERE pid <> pg_backend_pid())
+SELECT oid::text FROM pg_class WHERE relkind = 'r' AND relnamespace <> 'nemcon'::regnamespace AND oid = ANY (ARRAY(
+  SELECT relation FROM locks WHERE mode = 'RowExclusiveLock' AND pid = ANY (ARRAY(
+    SELECT pid FROM locks WHERE mode = 'ExclusiveLock' AND transactionid = ANY (ARRAY(
+      SELECT xmax FROM nemcon.tickets WHERE starts_with('nc1:' || owner || ':' || id, {})))))))"""
 
 # A rollback to a savepoint releases locks, and leaves the counts of scans. An INSERT alone scans nothing.
 OWN_USE = """SELECT t::text, t::regclass::text, count(mode) > 0, bool_or(mode = 'RowExclusiveLock'),
@@ -64,9 +72,8 @@ OWN_USE = """SELECT t::text, t::regclass::text, count(mode) > 0, bool_or(mode = 
 FROM unnest(ARRAY[{}]::oid[]) t LEFT JOIN pg_locks ON relation = t AND pid = pg_backend_pid() GROUP BY t"""
 
 
-def marking_inserts(scans_at_join: str) -> str:
-    """The query that marks and selects the tables into which this part has only inserted."""
-    return MARK_INSERTS.format(literal(scans_at_join))
+# The sources within whose parts other parts have run.
+_called_back: weakref.WeakSet[Source] = weakref.WeakSet()
 
 
 class _TheirUse(NamedTuple):
@@ -91,12 +98,15 @@ class Unseen(NemconError):
 
 
 class OtherParts:
-    def __init__(self, source: Source, database: Borrowed, name: str, has_earlier: bool, scans_at_join: str) -> None:
+    def __init__(self, source: Source, database: Borrowed, name: str, has_earlier: bool) -> None:
         """The names of a transaction's parts differ in their ticket's number, which says nothing of their order."""
         self._source = source
         self._database = database
         self._prefix = name.rstrip("0123456789")
-        self._scans_at_join = scans_at_join
+        number = int(name.removeprefix(self._prefix))
+        # The note reads the whole catalog, which the only part of a database is spared.
+        self._may_meet_others = has_earlier or number > 1 or source in _called_back
+        self._scans_at_join = literal(database.row(SCANS)[0] if self._may_meet_others else "null")
         # The tables that this part has read since it first called a service.
         self.read_after_call: set[str] = set()
         self._has_earlier = has_earlier
@@ -105,9 +115,13 @@ class OtherParts:
         theirs = self._their_use() if has_earlier else []
         self._earlier = {use.part for use in theirs}
         self._written = {use.id for use in theirs if use.is_written}
-        if int(name.removeprefix(self._prefix)) > len(self._earlier) + 1 and source.can_share:
+        if number > len(self._earlier) + 1 and source.can_share:
             # The part of a service that is called back is not prepared yet.
             self._written.update(id for (id,) in database.rows(WRITTEN_BY_RUNNING.format(literal(self._prefix))))
+
+    @property
+    def before_prepare(self) -> list[str]:
+        return [MARK_INSERTS.format(self._scans_at_join)] if self._may_meet_others else []
 
     def note_tried_locks(self, facts: Facts) -> None:
         """An earlier part may hold another row or key, so these count only where that costs no more than a rerun."""
@@ -145,7 +159,8 @@ class OtherParts:
         nested = [use for use in self._their_use() if use.part not in self._earlier]
         if not nested:
             return
-        only_inserted = {table for table, _ in self._database.rows(marking_inserts(self._scans_at_join))}
+        _called_back.add(self._source)
+        only_inserted = {table for table, _ in self._database.rows(MARK_INSERTS.format(self._scans_at_join))}
         theirs = [use for use in nested if not (use.is_only_inserted and use.id in only_inserted)]
         written = {use.id for use in theirs if use.is_written}
         for use in self._own_use({use.id for use in theirs}):
@@ -167,7 +182,7 @@ class OtherParts:
     def _own_use(self, tables: set[str]) -> list[_OwnUse]:
         if not tables:
             return []
-        query = OWN_USE.format(literal(self._scans_at_join), ", ".join(tables))
+        query = OWN_USE.format(self._scans_at_join, ", ".join(tables))
         return [_OwnUse(*row) for row in self._database.rows(query)]
 
     def _unseen(self, table: str, what: str) -> Unseen:

@@ -6,11 +6,12 @@ from .._core.source import Borrowed, Source, Statement
 from .._errors import NemconError, UnknownTicket, database_failure, sql_state
 from .guard import send_guarded
 from .notifications import END_TRACE, START_TRACE
-from .other_parts import HAS_EARLIER, SCANS, OtherParts, marking_inserts
-from .route import OWN_LOCKS, READ_ONLY, SCHEMA, FailingScope, Route, Schema
+from .other_parts import HAS_EARLIER, OtherParts
+from .route import OWN_LOCKS, READ_ONLY, FailingScope, Route
+from .schema import SCHEMA_VERSION, SchemaReading
 
-JOIN = f"""SELECT ending, txid_current(), current_setting('transaction_isolation'), ({SCANS}), ({HAS_EARLIER}), {SCHEMA}
-  FROM nemcon.join({{}}) ending"""
+JOIN = f"""SELECT ending, txid_current(), current_setting('transaction_isolation'), ({HAS_EARLIER}),
+  {SCHEMA_VERSION}{{}} FROM nemcon.join({{}}) ending"""
 
 # A ticket's row stays visible until its part commits.
 IS_KNOWN = """SELECT EXISTS (SELECT FROM nemcon.tickets
@@ -34,11 +35,13 @@ class OwnRoute(Route):
         try:
             if source.options.isolation:
                 database.run(f"SET TRANSACTION ISOLATION LEVEL {source.options.isolation}")
-            ending, number, level, scans, has_earlier, *schema = database.row(JOIN.format(source.placeholder), ticket)
-            super().__init__(source, database, Schema(*schema), number, level)
+            reading = SchemaReading(source)
+            join = JOIN.format(reading.columns, source.placeholder)
+            ending, number, level, has_earlier, *of_schema = database.row(join, ticket)
+            super().__init__(source, database, reading.schema(database, *of_schema), number, level)
             name = re.search(r"PREPARE TRANSACTION '(.*/\d+)'", ending)
             if name and not source.options.independent_calls:
-                self.others = OtherParts(source, database, name[1], has_earlier, scans)
+                self.others = OtherParts(source, database, name[1], has_earlier)
         except Exception as error:
             if sql_state(error) == "NC001" and not _is_known(source, database, ticket):
                 raise UnknownTicket("TICKET_REFUSED", REFUSALS["NC001"]) from None
@@ -46,7 +49,6 @@ class OwnRoute(Route):
                 raise NemconError("TICKET_REFUSED", REFUSALS[sql_state(error)]) from None
             raise database_failure("The join", error) from error
         self._ending: str = ending
-        self._scans: str = scans
         # These statements are sent with the next savepoint or with PREPARE, which saves a round trip.
         self._owed: list[str] = []
 
@@ -97,9 +99,9 @@ class OwnRoute(Route):
         if self.database.notices_prepare:
             # Other drivers send a ROLLBACK in any case, which needs a transaction to end.
             ending = ending.removesuffix("; BEGIN READ ONLY")
-        marking = marking_inserts(self._scans)
+        marking = self.others.before_prepare if self.others else []
         try:
-            self.database.run(*self._owed, marking, *self.session.before_prepare, *ending.split("; "))
+            self.database.run(*self._owed, *marking, *self.session.before_prepare, *ending.split("; "))
         except Exception as error:
             hint = ", which refuses NOTIFY, temporary tables and WITH HOLD," if sql_state(error) == "0A000" else ""
             failure = database_failure(f"PREPARE TRANSACTION{hint}", error)

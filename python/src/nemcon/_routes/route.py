@@ -8,36 +8,13 @@ from typing import NamedTuple
 from .._core.source import Borrowed, Source, Statement
 from .._core.sql import Facts, literal
 from .._errors import NemconError
-from .notifications import CAN_RECORD, HAS_NOTIFIERS, Notifications
+from .notifications import Notifications
 from .other_parts import OtherParts
-from .replica import IDENTITY
+from .schema import Schema
 from .session import Session
-
-# Objects with an oid below 16384 are PostgreSQL's own. A function with BEGIN ATOMIC has no prosrc.
-SCHEMA = f"""({IDENTITY}),
-  EXISTS (SELECT FROM pg_constraint WHERE condeferrable AND connamespace <> 'nemcon'::regnamespace),
-  (SELECT string_agg(DISTINCT connamespace::regnamespace || '.' || quote_ident(conname), ', ') FROM pg_constraint
-    WHERE condeferrable AND NOT condeferred AND has_schema_privilege(connamespace, 'USAGE')
-      AND NOT pg_is_other_temp_schema(connamespace)),
-  (SELECT string_agg(code, ';') FROM pg_proc, coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) code
-    WHERE oid >= 16384 AND pronamespace <> 'nemcon'::regnamespace
-      AND code ~* 'set_config|advisory_lock|set[[:space:]]'),
-  ({CAN_RECORD}), ({HAS_NOTIFIERS})"""
 
 READ_ONLY = "SET TRANSACTION READ ONLY"
 OWN_LOCKS = "pg_locks WHERE pid = pg_backend_pid()"
-
-
-class Schema(NamedTuple):
-    identity: str
-    has_deferrable: bool
-    initially_immediate: str | None
-    functions: str | None
-    can_record: bool
-    has_notifiers: bool
-
-
-NO_SCHEMA = Schema("", False, None, None, False, False)
 
 # An error within this block fails the scope.
 FailingScope = Callable[[], AbstractContextManager[None]]

@@ -16,7 +16,8 @@ from .._effects.outbox import TIMEOUT_S, Outbox
 from .._errors import NemconError, database_failure
 from .joining import refusal_of_join
 from .replica import FILE_IDENTITY
-from .route import NO_SCHEMA, Route
+from .route import Route
+from .schema import NO_SCHEMA
 
 SAVEPOINT = "SAVEPOINT nemcon_local"
 RELEASE = "RELEASE nemcon_local"

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from ..._core.source import Borrowed, Source
 from ..._core.sql import literal
 from ..notifications import RECORDING_PATH
-from ..route import SCHEMA, Schema
+from ..schema import SCHEMA, Schema
 
 # These change what a statement does or returns. Node has the same list, since its parts may share the session.
 COMPARED = """DateStyle IntervalStyle timezone_abbreviations bytea_output client_encoding
