@@ -8,13 +8,20 @@ import java.sql.Savepoint;
 import java.sql.Statement;
 import java.util.Objects;
 import org.postgresql.PGConnection;
+import org.postgresql.core.BaseConnection;
+import org.postgresql.core.TransactionState;
 import org.postgresql.jdbc.AutoSave;
 import org.postgresql.util.PSQLException;
 
 /** The part's transaction on PostgreSQL. */
 final class Postgres implements Database {
+  /** This savepoint stands for the open local transaction. */
+  private static final String SAVEPOINT = "SAVEPOINT nemcon_local";
+
+  private static final String RELEASE = "RELEASE nemcon_local";
   private static final String JOIN =
-      "SELECT nemcon.join_checked(?), txid_current(), current_setting('transaction_isolation')";
+      "SELECT nemcon.join_checked(?), txid_current(), current_setting('transaction_isolation'); "
+          + SAVEPOINT;
   private static final String KNOWN_TICKET =
       "SELECT id FROM nemcon.tickets WHERE starts_with(hash, encode(sha256(convert_to(?, 'UTF8')),"
           + " 'hex'))";
@@ -48,8 +55,16 @@ final class Postgres implements Database {
   /** The connection's own search path, once a loan has chosen a schema. */
   private String poolSearchPath;
 
-  /** The savepoint that stands for the open local transaction. */
-  private Savepoint start;
+  /** It is null under another driver than pgJDBC. */
+  private BaseConnection driver;
+
+  /** Whether the latest savepoint is still set. The next one or the PREPARE releases it. */
+  private boolean owesRelease;
+
+  /** Whether nothing can have followed the join's savepoint, which the first loan then takes. */
+  private boolean isUntouched;
+
+  private boolean isLocallyReadOnly;
 
   /** The value that lock_timeout had before a SET LOCAL, which outlasts that savepoint, or null. */
   private String outerLockTimeout;
@@ -110,6 +125,7 @@ final class Postgres implements Database {
 
   @Override
   public Connection connection() {
+    isUntouched = false;
     return connection;
   }
 
@@ -134,12 +150,15 @@ final class Postgres implements Database {
   public void join(String ticket) throws SQLException {
     if (HAS_PGJDBC) {
       autosave = Autosave.suspend(connection);
+      var isOfDriver = connection.isWrapperFor(BaseConnection.class);
+      driver = isOfDriver ? connection.unwrap(BaseConnection.class) : null;
     }
     poolAutoCommits = connection.getAutoCommit();
     connection.setAutoCommit(false);
     try (var statement = Druid.unfiltered(connection).prepareStatement(JOIN)) {
       statement.setString(1, ticket);
-      var row = statement.executeQuery();
+      statement.execute();
+      var row = statement.getResultSet();
       row.next();
       prepareSql = row.getString(1);
       number = row.getLong(2);
@@ -148,6 +167,8 @@ final class Postgres implements Database {
       part.fail(failureOfJoin(error, ticket));
       throw error;
     }
+    owesRelease = true;
+    isUntouched = true;
     found = prepareSql.contains("refuse_unseen_reads") ? new FoundStatements() : null;
   }
 
@@ -170,7 +191,18 @@ final class Postgres implements Database {
     if (found != null) {
       run("SELECT set_config('nemcon.statements', ?, true)", found.toJson());
     }
-    run(prepareSql);
+    // No COMMIT of an ORM follows, so the session needs no empty transaction for it. Each text is
+    // new, and would push the application's out of the driver's cache of prepared statements.
+    try (var statement = Druid.unfiltered(connection).createStatement()) {
+      statement.execute(afterOwed(prepareSql.replace("; BEGIN READ ONLY", "")));
+    }
+  }
+
+  private String afterOwed(String sql) {
+    var text = owesRelease ? RELEASE + "; " + sql : sql;
+    owesRelease = false;
+    isUntouched = false;
+    return text;
   }
 
   @Override
@@ -211,6 +243,7 @@ final class Postgres implements Database {
   @Override
   public void useSchema(String schema) throws SQLException {
     if (schema != null) {
+      isUntouched = false;
       if (poolSearchPath == null) {
         poolSearchPath = run("SHOW search_path");
       }
@@ -245,10 +278,12 @@ final class Postgres implements Database {
 
   @Override
   public void beginLocally(boolean isOneStatement, boolean isReadOnly) throws SQLException {
-    start = connection.setSavepoint();
     outerLockTimeout = null;
-    if (isReadOnly && !isOneStatement) {
-      run("SET TRANSACTION READ ONLY");
+    isLocallyReadOnly = isReadOnly && !isOneStatement;
+    var isSet = isUntouched && !isLocallyReadOnly;
+    var sql = afterOwed(SAVEPOINT + (isLocallyReadOnly ? "; SET TRANSACTION READ ONLY" : ""));
+    if (!isSet) {
+      run(sql);
     }
   }
 
@@ -258,7 +293,14 @@ final class Postgres implements Database {
       if (outerLockTimeout != null) {
         run(RESTORE_LOCK_TIMEOUT, outerLockTimeout);
       }
-      connection.releaseSavepoint(start);
+      // Only a release ends the mode read-only, or shows an error that the driver can't tell.
+      owesRelease =
+          !isLocallyReadOnly
+              && driver != null
+              && driver.getTransactionState() == TransactionState.OPEN;
+      if (!owesRelease) {
+        run(RELEASE);
+      }
       return true;
     } catch (SQLException error) {
       if (!stateOf(error).equals("25P02")) {
@@ -271,8 +313,7 @@ final class Postgres implements Database {
 
   @Override
   public void rollBackLocally() throws SQLException {
-    connection.rollback(start);
-    connection.releaseSavepoint(start);
+    run("ROLLBACK TO nemcon_local; " + RELEASE);
   }
 
   @Override
@@ -345,6 +386,8 @@ final class Postgres implements Database {
     @Override
     public Object call(Invocation call, Sql text) throws Throwable {
       note(text);
+      // The driver's own statement would run outside of a local transaction.
+      isUntouched &= !call.method().getName().equals("unwrap");
       return part.forward(statement, call.method(), call.arguments());
     }
 

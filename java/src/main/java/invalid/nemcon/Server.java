@@ -148,6 +148,8 @@ final class Server {
       var builder =
           HttpClient.newBuilder()
               .version(HttpClient.Version.HTTP_1_1)
+              // A pool's threads would only hand each short answer on, at a third more CPU time.
+              .executor(Runnable::run)
               .proxy(HttpClient.Builder.NO_PROXY);
       var secure = credentials.sslContext();
       known = (secure == null ? builder : builder.sslContext(secure)).build();
