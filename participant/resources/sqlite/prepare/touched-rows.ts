@@ -7,7 +7,7 @@ import { isSameImage } from "../rows/images.ts";
 import { searchesOfStep } from "../rows/key-searches.ts";
 import type { Lock } from "../rows/locks.ts";
 import type { Changes, RowChange } from "../rows/redo.ts";
-import { type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
+import { type FullRow, type RowKey, rowKeyText, type Rows } from "../rows/rows.ts";
 import { locksOfSearch } from "../rows/search-locks.ts";
 import { type BranchSize, bytesOfChange, checkRowCount } from "../rows/size.ts";
 import type { Search } from "../statements/conditions.ts";
@@ -26,6 +26,9 @@ interface Touched {
   readonly table: Table;
   readonly key: RowKey;
   readonly steps: Write[];
+  /** The committed row, and the row after the call. `readRows` sets them. */
+  before: FullRow | null;
+  after: FullRow | null;
 }
 
 export class TouchedRows {
@@ -57,7 +60,7 @@ export class TouchedRows {
 
   private touch(table: Table, key: RowKey): Touched {
     const id = `${table.id}\0${rowKeyText(table, key)}`;
-    const row = { table, key, steps: this.touched.get(id)?.steps ?? [] };
+    const row = { table, key, steps: this.touched.get(id)?.steps ?? [], before: null, after: null };
     this.touched.set(id, row);
     return row;
   }
@@ -73,10 +76,11 @@ export class TouchedRows {
     const changed: ChangedRow[] = [];
     const checked: TouchedRow[] = [];
     const gone = new Set<RowChange>();
+    this.readRows();
     for (const touched of this.touched.values()) {
-      const { table, key } = touched;
+      const { table, key, before, after } = touched;
       const own = index.in(table).get(key);
-      const row = { table, key, before: this.committed.read(table, key), after: rows.read(table, key) };
+      const row = { table, key, before, after };
       const stride = own === undefined ? row : { ...row, before: present.get(own) ?? null };
       assert(this.hasMet(touched, stride), "a statement meets the committed row, or its own branch's");
       checked.push(fits ? stride : row);
@@ -98,6 +102,14 @@ export class TouchedRows {
     const merged =
       changed.length === 0 ? changes.signatures : new Map([...changes.signatures, ...signatures].filter(isLeft));
     return { rows: all, signatures: merged, fresh, brokenKey: foreign.violation };
+  }
+
+  private readRows(): void {
+    for (const [table, rows] of Map.groupBy(this.touched.values(), (row) => row.table)) {
+      const keys = rows.map(({ key }) => key);
+      const [before, after] = [this.committed.readAll(table, keys), this.work.rows.readAll(table, keys)];
+      for (const [at, row] of rows.entries()) [row.before, row.after] = [before[at] ?? null, after[at] ?? null];
+    }
   }
 
   /** Triggers and cascades report their writes in any order, so any of the row's writes may be the first. */

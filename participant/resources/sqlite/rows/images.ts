@@ -40,6 +40,7 @@ export function writeImages(rows: Rows, schema: Schema, branches: readonly Chang
   return written + inPlace.length;
 }
 
+type Insert = RowChange & { readonly after: Image };
 /** A change of a row that stays. */
 type Update = RowChange & { readonly before: Image; readonly after: Image };
 
@@ -78,11 +79,10 @@ function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonl
   for (const change of old.toSorted((a, b) => Number(isUpdate(a)) - Number(isUpdate(b))))
     if (isUpdate(change) && tryUpdate(rows, tableOf(schema, change), change)) updated.add(change);
     else rows.delete(tableOf(schema, change), change.key);
-  for (const change of moved) {
-    if (change.after === null || updated.has(change)) continue;
-    rows.insert(tableOf(schema, change), change.key, change.after);
-    written += 1;
-  }
+  const inserted = moved.filter((change): change is Insert => change.after !== null && !updated.has(change));
+  for (const [table, changes] of Map.groupBy(inserted, (change) => tableOf(schema, change)))
+    rows.insertAll(table, changes);
+  written += inserted.length;
   for (const [name, mark] of marks) written += rows.setSequence(name, mark);
   return written;
 }

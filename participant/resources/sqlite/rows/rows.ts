@@ -22,6 +22,7 @@ interface TableStatements {
   /** Prepared when first needed: a trigger or a CHECK of one of them may call a function that only the application has. */
   readonly delete: () => Statement;
   readonly insert: () => Statement;
+  readonly insertMany: () => Statement;
   /** By how many rows they write, and which columns. */
   readonly updates: Map<string, Statement>;
 }
@@ -46,6 +47,7 @@ const MARK = "coalesce(CAST(seq AS INTEGER), 0)";
 const STATEMENTS_KEPT = 512;
 /** So many rows are written by one statement: that costs half as much as one by one. */
 const BATCHES = [8, 32, 64, 128] as const;
+const MANY_ROWS = 32;
 /** Parameters are passed as arguments, which the driver reads faster than a list. */
 const MOST_PARAMETERS = 32_766;
 
@@ -140,12 +142,29 @@ export class Rows {
   /** @returns null where there is no such row
    *  @throws Refusal where it holds text that is not UTF-8, which no image could keep */
   read(table: Table, key: RowKey): FullRow | null {
-    const { read } = this.of(table);
-    const row = read.get(...key);
-    if (row === undefined) return null;
-    for (const [at, value] of row.entries())
+    const row = this.of(table).read.get(...key);
+    return row === undefined ? null : this.checked(table, key, row);
+  }
+
+  /** As `read` for each key. One query finds many rowids in a third of the time. */
+  readAll(table: Table, keys: readonly RowKey[]): (FullRow | null)[] {
+    if (table.rowid === null || keys.length < MANY_ROWS) return keys.map((key) => this.read(table, key));
+    const columns = table.columns.map(({ name }) => `found.${quoteName(name)}`).join();
+    const from = `main.${quoteName(this.prefix + table.name)} found ON found.${quoteName(table.rowid)} = wanted.value`;
+    const query = this.prepare(`SELECT ${columns}, wanted.key FROM json_each(?) wanted CROSS JOIN ${from}`);
+    const rows: (FullRow | null)[] = keys.map(() => null);
+    for (const row of query.all(`[${keys.join()}]`)) {
+      const at = Number(row.pop());
+      rows[at] = this.checked(table, keys[at] ?? [], row);
+    }
+    return rows;
+  }
+
+  private checked(table: Table, key: RowKey, row: FullRow): FullRow {
+    row.forEach((value, at) => {
       if (typeof value === "string" && value.includes("\uFFFD") && isKept(table, at))
         this.checkText(table, at, key, value);
+    });
     return row;
   }
 
@@ -166,6 +185,19 @@ export class Rows {
 
   insert(table: Table, key: RowKey, image: Image): void {
     this.write(this.of(table).insert(), isNamedApart(table) ? [...key, ...image] : image);
+  }
+
+  /** As `insert` for each row, in their order. */
+  insertAll(table: Table, rows: readonly { readonly key: RowKey; readonly after: Image }[]): void {
+    const fits = MANY_ROWS * (table.stored.length + 1) <= MOST_PARAMETERS;
+    const batched = fits ? rows.length - (rows.length % MANY_ROWS) : 0;
+    for (let from = 0; from < batched; from += MANY_ROWS) {
+      const values: SqlValue[] = [];
+      for (const { key, after } of rows.slice(from, from + MANY_ROWS))
+        values.push(...(isNamedApart(table) ? key : []), ...after);
+      this.write(this.of(table).insertMany(), values);
+    }
+    for (const { key, after } of rows.slice(batched)) this.insert(table, key, after);
   }
 
   /** @param updates of the same table, and of the same columns */
@@ -212,12 +244,13 @@ export class Rows {
     const columns = table.columns.map((column) => quoteName(column.name)).join(", ");
     const names = table.stored.map((at) => table.columns[at]?.name ?? "");
     const all = isNamedApart(table) ? [table.rowid ?? "", ...names] : names;
+    const inserting = `INSERT ${aborting(table)} INTO ${from} (${all.map(quoteName).join(", ")}) VALUES `;
+    const row = `(${all.map(() => "?").join(", ")})`;
     const made: TableStatements = {
       read: this.prepare(`SELECT ${columns} FROM ${from} ${where}`),
       delete: this.later(`DELETE FROM ${from} ${where}`),
-      insert: this.later(
-        `INSERT ${aborting(table)} INTO ${from} (${all.map(quoteName).join(", ")}) VALUES (${all.map(() => "?").join(", ")})`,
-      ),
+      insert: this.later(inserting + row),
+      insertMany: this.later(inserting + Array.from({ length: MANY_ROWS }, () => row).join()),
       updates: new Map(),
     };
     this.tables.set(table, made);

@@ -21,9 +21,9 @@ type Tuple = readonly (readonly Nested[])[];
 
 /** @param statements the tokens of one statement within `sql`, or those of a trigger's body */
 export function withRowids(sql: string, statements: readonly Token[], schema: Schema): string {
-  return splitAt(nest(statements), (token) => isSymbol(token, ";"))
-    .flatMap((statement) => editsOf(statement, schema))
-    .reduceRight((edited, { start, end, text }) => edited.slice(0, start) + text + edited.slice(end), sql);
+  const edits = splitAt(nest(statements), (token) => isSymbol(token, ";")).flatMap((each) => editsOf(each, schema));
+  const edited = edits.map(({ start, text }, at) => sql.slice(edits[at - 1]?.end ?? 0, start) + text);
+  return edited.join("") + sql.slice(edits.at(-1)?.end ?? 0);
 }
 
 function editsOf(statement: readonly Nested[], schema: Schema): Edit[] {
