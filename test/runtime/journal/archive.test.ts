@@ -1,6 +1,7 @@
 /** Outcomes that left the journal's rows are found by their id until they are old, also after a restart, and damage is told. */
 import { expect, test } from "vitest";
 
+import { CHECKED_STEP } from "../../../coordinator/ids/check.ts";
 import { transactionId, type OutcomeRow, type TransactionId } from "../../../protocols/index.ts";
 import type { StoredOutcome } from "../../../runtime/engine/index.ts";
 import type { OpenedJournal } from "../../../runtime/journal/index.ts";
@@ -76,14 +77,20 @@ test("pages are dropped by their age, and by nothing else", () => {
   expect(journal.archive.expired(120).map(({ last }) => last)).toEqual([idOf(20_000)]);
 });
 
-test("a day at ten thousand a second fits on a small disk", () => {
+test.for([
+  [1, 1],
+  [CHECKED_STEP, 9],
+] as const)("an outcome among ids that are %i apart takes less than %i bytes", ([step, most]) => {
   const options = coordinatorOptions(temporaryDirectory());
   const { journal, ...rest } = opened(options);
   const COUNT = 100_000;
   const groups = [committed, { ...committed, participants: ["bank-a", "bank-c"] }, aborted];
   archive(
     { journal, ...rest },
-    Array.from({ length: COUNT }, (_, at) => [idOf(at), kept(groups[(at * at) % 3] ?? committed, at >> 15)]),
+    Array.from({ length: COUNT }, (_, at) => [
+      transactionId("c-1", 1, at * step),
+      kept(groups[(at * at) % 3] ?? committed, at >> 15),
+    ]),
     1,
   );
   const { bytes } = journal.database
@@ -91,7 +98,7 @@ test("a day at ten thousand a second fits on a small disk", () => {
       "SELECT sum(length(body) + length(page) + length(last)) AS bytes FROM nemcon_outcomes",
     )
     .get() ?? { bytes: Infinity };
-  expect(bytes / COUNT).toBeLessThan(1);
+  expect(bytes / COUNT).toBeLessThan(most);
 });
 
 test("a damaged page is told as such, and costs nothing else", () => {
