@@ -119,7 +119,7 @@ export interface Journal {
 }
 
 /**
- * A journal on other machines. `transact` and `flush` return at once, and writes become durable in their order. The
+ * A journal on other machines, or one that another thread forces. `transact` and `flush` return at once, and writes become durable in their order. The
  * engine goes on with the next turn, and holds back what each turn sends and answers. The journal never gives up a
  * write: it repeats it, or the node ends.
  */

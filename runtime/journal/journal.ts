@@ -17,6 +17,7 @@ import { NemconError } from "../errors/index.ts";
 import { Durations } from "../metrics/index.ts";
 import { busyTimeoutMs, withBusyTimeout } from "../write-turns/index.ts";
 import { SqliteArchive } from "./archive.ts";
+import { BackgroundSync } from "./background-sync.ts";
 import { readEntries, readHeader, RowWriter } from "./codec.ts";
 import {
   isBusy,
@@ -103,6 +104,7 @@ interface Parts {
   readonly hooks: Hooks;
   readonly faults: JournalFaults;
   readonly replication: Replication | undefined;
+  readonly syncsInBackground: boolean;
   /** How often BEGIN is tried while another process writes; each try waits for SQLite's busy timeout. */
   readonly busyTries: number;
   /** true: the tries go on until the other writer has finished. */
@@ -153,6 +155,7 @@ export class SqliteJournal implements Journal {
   private forced = 0;
   private readonly diskTimes = new Durations();
   readonly later: LaterJournal | undefined;
+  private readonly background: BackgroundSync | undefined;
   /** By the clock of `performance.now()`. */
   readonly lastCommit = { beganMs: 0, endedMs: 0 };
   private state: "open" | "inside" | "dead" | "closed" = "open";
@@ -166,7 +169,17 @@ export class SqliteJournal implements Journal {
   constructor(parts: Parts) {
     const { database, meta, end } = parts;
     this.parts = parts;
-    this.later = parts.replication;
+    const failed = (error: unknown): never => this.fatal(writeFailed(database.name, "force its log", error));
+    this.background = parts.syncsInBackground
+      ? new BackgroundSync(database, end, {
+          synced: (row, beganMs) => {
+            this.noteCommitTime(beganMs);
+            this.noteDurable(row);
+          },
+          failed,
+        })
+      : undefined;
+    this.later = parts.replication ?? this.background;
     this.database = database;
     this.archive = new SqliteArchive(database, (message) => parts.hooks.warn(message));
     this.meta = meta;
@@ -341,8 +354,13 @@ export class SqliteJournal implements Journal {
     if (this.state === "closed") return;
     if (this.state === "open" && this.shortage === null && this.begun && this.tryLock("flush", CLOSING_WAIT_MS))
       this.flush();
+    const isSound = this.state === "open";
     this.state = "closed";
-    this.parts.release();
+    try {
+      this.background?.close(isSound);
+    } finally {
+      this.parts.release();
+    }
   }
 
   private write(inside: () => TurnWrite, guard: TransactionHooks | null): number {
@@ -358,19 +376,28 @@ export class SqliteJournal implements Journal {
       this.writeAll(packed, before);
       return packed;
     });
-    // The witness must not note a row that went into a deleted log.
-    this.checkFiles("check");
+    if (this.background === undefined) this.noteDurable(after);
     this.end = after;
     this.parts.replication?.wrote(after.sequence);
+    this.background?.wrote(after);
     if (after !== before) this.parts.sizes.push(body.length);
     this.parts.sizes.dropBelow(keepFrom);
-    this.afterwards("write the witness", () =>
-      this.parts.witness.write(this.meta.incarnation, after.sequence, after.chain),
-    );
     this.afterwards("move the log into the database", () => this.parts.wal.afterCommit());
     this.afterwards("look at the disk", () => this.parts.space.lookNowAndThen());
     if (force) this.parts.hooks.onForcedWrite(this.forced, after.sequence);
     return after.sequence;
+  }
+
+  private noteDurable({ sequence, chain }: LastRow): void {
+    // The witness must not note a row that went into a deleted log.
+    this.checkFiles("check");
+    this.afterwards("write the witness", () => this.parts.witness.write(this.meta.incarnation, sequence, chain));
+  }
+
+  private noteCommitTime(beganMs: number): void {
+    this.lastCommit.beganMs = beganMs;
+    this.lastCommit.endedMs = performance.now();
+    this.diskTimes.add(this.lastCommit.endedMs - beganMs);
   }
 
   private checkFiles(method: "beforeWrite" | "check"): void {
@@ -451,7 +478,7 @@ export class SqliteJournal implements Journal {
     return sequence;
   }
 
-  /** Every COMMIT is synced to disk (connect.ts); `force` only counts those that had to be, for tests that crash there. */
+  /** Every COMMIT is synced to disk, at once or in the background; `force` only counts those that had to be, for tests that crash there. */
   private commitTurn(force: boolean): void {
     // SQLite rolls back by itself on some errors. If the resource then went on, half of the turn would commit.
     if (!this.database.inTransaction)
@@ -464,9 +491,7 @@ export class SqliteJournal implements Journal {
     const beganMs = performance.now();
     this.attempt("commit", () => this.commit.run());
     this.guard?.unlocked?.();
-    this.lastCommit.beganMs = beganMs;
-    this.lastCommit.endedMs = performance.now();
-    this.diskTimes.add(this.lastCommit.endedMs - beganMs);
+    if (this.background === undefined) this.noteCommitTime(beganMs);
     if (!force) return;
     this.forced += 1;
     if (faults.killAfterWrite === this.forced) killThisProcess();

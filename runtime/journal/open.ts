@@ -17,6 +17,7 @@ import { isEmpty, loadJournal, readOnly, replayOf, type Loaded, type ReplayedRow
 import { lockJournal, type FileLock } from "./lock.ts";
 import {
   createTables,
+  LACKING_FORMAT,
   MetaWriter,
   newMeta,
   TABLES,
@@ -53,6 +54,8 @@ export interface JournalOptions extends JournalIdentity {
   readonly replication?: Replication | undefined;
   /** Whether an application's code runs in this process too, and may open the journal's files. Default: false. */
   readonly sharesProcess?: boolean;
+  /** Whether other nodes use this thread, so that the journal's own file is better forced on another. Default: false. */
+  readonly syncsInBackground?: boolean;
   readonly faults?: JournalFaults;
   readonly hooks?: Partial<Hooks>;
 }
@@ -226,6 +229,9 @@ function start(
       hooks,
       faults,
       replication,
+      // The search for missing votes relies on writes that are durable at once (participant/unforced-votes.ts).
+      syncsInBackground:
+        options.syncsInBackground === true && own && faults.noSync !== true && meta.format !== LACKING_FORMAT,
       busyTries: BUSY_TRIES,
       outwaitsWriters: options.outwaitsWriters === true,
       release,

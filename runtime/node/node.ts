@@ -155,6 +155,8 @@ export interface NodePort {
   readonly security: Security;
   /** `host:port` where others reach the node. Before the process listens it may have the port 0. */
   readonly address: () => string;
+  /** Whether other nodes share its thread. Default: false. */
+  readonly hasNeighbours?: boolean;
   /** Set in a replica: the name that it has claimed, and what its nodes share. */
   readonly shared?: {
     readonly claimed: Claimed;
@@ -209,7 +211,10 @@ export function prepareNode<R extends Role, Parts extends NodeParts>(
   const { onFatal = exitWith(log) } = options;
   const open = (port: NodePort): Promise<OpenedNode<Parts>> => {
     const common = { role, options, build, onFatal };
-    if (port.shared === undefined) return openBehind(port, { ...common, config, log, file: fileOf(config) });
+    // Only these roles hold back all that they send, as they do for a shared journal.
+    const syncsInBackground = port.hasNeighbours === true && role !== "acceptor";
+    if (port.shared === undefined)
+      return openBehind(port, { ...common, config, log, file: { ...fileOf(config), syncsInBackground } });
     const { name, file, holder: replication } = port.shared.claimed;
     const own = { config: { ...config, node: name }, log: name === config.node ? log : log.child({ name }) };
     return openBehind(port, { ...common, ...own, file: { file, own: true, replication } });

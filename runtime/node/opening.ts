@@ -37,6 +37,7 @@ export interface NodeFile {
   readonly own: boolean;
   /** Set if the file is the cache of a shared journal. */
   readonly replication?: Replication;
+  readonly syncsInBackground?: boolean;
 }
 
 interface OpeningProcess extends Pick<RefusedNode, "restoreCommand"> {
@@ -54,7 +55,7 @@ export function openNode(
   config: Pick<Configs[Role], "cluster" | "node" | "host" | "wal" | "faults" | "trace"> & {
     readonly coordinators?: readonly string[];
   },
-  { file, own, replication }: NodeFile,
+  { file, own, replication, syncsInBackground = false }: NodeFile,
   { log, onFatal, address, restoreCommand }: OpeningProcess,
 ): OpenNode {
   const { cluster, host, wal, faults, trace } = config;
@@ -68,7 +69,13 @@ export function openNode(
   const self = { ...config, role, file, isShared: replication !== undefined, ownAddress: address?.(), restoreCommand };
   const storing =
     replication === undefined
-      ? { walBytes: wal.extendBytes, faults, sharesProcess: !isOwnProcess(), outwaitsWriters: isOwnProcess() }
+      ? {
+          walBytes: wal.extendBytes,
+          faults,
+          sharesProcess: !isOwnProcess(),
+          outwaitsWriters: isOwnProcess(),
+          syncsInBackground,
+        }
       : { walBytes: CACHE_WAL_BYTES, faults: { ...faults, noSync: true as const }, replication };
   const opened = attempt(
     () => openJournal({ file, own, cluster, node: config.node, role, hooks, ...storing }),

@@ -105,7 +105,7 @@ export async function serveNodes<Parts extends NodeParts>(
         nodes.splice(nodes.indexOf(node), 1);
         node.close();
       };
-      const node = await each.open({ security, address: own, stopAlone });
+      const node = await each.open({ security, address: own, stopAlone, hasNeighbours: prepared.length > 1 });
       nodes.push(node);
     }
     const [{ callers, parts: answering }] = nodes as [OpenedNode<Parts>];
