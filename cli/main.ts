@@ -19,12 +19,13 @@ function cacheFolder(): string | null {
 
 /**
  * Each replica of an application has a sidecar, so its memory counts more than its CPU time: the young generation keeps
- * its first size, and the old one is collected after a small growth. A size that the user names goes before.
+ * its first size, and the old one is collected after a small growth. A size that the user names goes before. A proxy's
+ * young generation may grow under load, since it would otherwise spend a fifth of its time on garbage.
  */
 function keepHeapSmall(): void {
   if (/semi[-_]space/.test([...process.execArgv, process.env["NODE_OPTIONS"]].join())) return;
   const { setFlagsFromString } = process.getBuiltinModule("node:v8");
-  setFlagsFromString("--semi-space-growth-factor=1");
+  if (!process.argv.some((word) => /^--atomic(=|$)/.test(word))) setFlagsFromString("--semi-space-growth-factor=1");
   setFlagsFromString("--heap-growing-percent=15");
 }
 

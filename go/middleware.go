@@ -5,22 +5,25 @@ import (
 	"database/sql"
 	"fmt"
 	"log/slog"
+	"math"
 	"net/http"
 	"regexp"
 	"runtime/debug"
+	"strconv"
 	"strings"
 )
 
 const (
-	ticketHeader   = "Nemcon-Ticket"
-	contextHeader  = "Nemcon-Context"
-	failureHeader  = "Nemcon-Failure"
-	rollbackHeader = "Nemcon-Rollback"
-	libraryHeader  = "Nemcon-Library"
-	onceHeader     = "Nemcon-Once"
-	callHeader     = "Nemcon-Call"
-	acceptHeader   = "Nemcon-Accept"
-	portsHeader    = "Nemcon-Call-Ports"
+	ticketHeader      = "Nemcon-Ticket"
+	contextHeader     = "Nemcon-Context"
+	failureHeader     = "Nemcon-Failure"
+	rollbackHeader    = "Nemcon-Rollback"
+	libraryHeader     = "Nemcon-Library"
+	connectionsHeader = "Nemcon-Connections"
+	onceHeader        = "Nemcon-Once"
+	callHeader        = "Nemcon-Call"
+	acceptHeader      = "Nemcon-Accept"
+	portsHeader       = "Nemcon-Call-Ports"
 )
 
 // probeTicket is malformed. A caller learns from its refusal that the service joins.
@@ -63,6 +66,7 @@ func (m middleware) ServeHTTP(response http.ResponseWriter, request *http.Reques
 
 func (m middleware) serveJoined(response http.ResponseWriter, request *http.Request) {
 	response.Header().Set(libraryHeader, "nemcon-go/"+Version)
+	response.Header().Set(connectionsHeader, strconv.Itoa(cmp.Or(m.db.pool.Stats().MaxOpenConnections, math.MaxInt32)))
 	if request.Header.Get(ticketHeader) == probeTicket {
 		response.Header().Set(failureHeader, "TICKET_REFUSED This is no ticket.")
 		response.WriteHeader(http.StatusBadRequest)

@@ -17,10 +17,11 @@ import {
 } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
 import { ORIGIN, originOf, RERUNS, type RequestOrigin, type RerunRules } from "../runtime/values/index.ts";
+import { ExpectedCalls } from "./expected-calls.ts";
 import { headerOf } from "./headers.ts";
 import { isFailure, type HeldRequest } from "./held.ts";
 import { KeyedRequests, ownerOf, type OwnedRound, type RoundOutcome, type StoredAtProxy } from "./keys.ts";
-import type { ProxyOptions } from "./options.ts";
+import { proxyDefaults, type ProxyOptions } from "./options.ts";
 import { Run, type CallBudget, type Runs } from "./runs.ts";
 import { responseWithout } from "./upstream.ts";
 
@@ -48,14 +49,24 @@ export class AtomicRequests {
   readonly gate: Gate;
   private readonly options: ProxyOptions;
   private readonly ports: RequestPorts;
+  private readonly expected = new ExpectedCalls();
+  /** The limit of the application's pool, once a response has told it. */
+  private connections = 0;
   private readonly keyed = new KeyedRequests();
   /** The end of the last rerun after a stray call. */
   private lastSuspect: Promise<unknown> = Promise.resolve();
 
   constructor(options: ProxyOptions, ports: RequestPorts) {
-    this.gate = new Gate({ connections: options.atOnce });
+    const { least, most } = proxyDefaults.atOnce;
+    // The other half of the pool is left to callers' tickets, for which these transactions may be waiting.
+    const places = (): number => options.atOnce ?? Math.max(least, Math.min(most, Math.floor(this.connections / 2)));
+    this.gate = new Gate({}, () => ({ connections: Number.POSITIVE_INFINITY, places: places() }));
     this.options = options;
     this.ports = ports;
+  }
+
+  noteConnections(connections: number): void {
+    this.connections = connections;
   }
 
   /** Never rejects. */
@@ -158,12 +169,18 @@ export class AtomicRequests {
       obstacle: () => Promise.all(runs.at(-1)?.calls ?? []).then(() => runs.at(-1)?.ledger.once ?? null),
     };
     const hidden = { [RERUNS]: rules, [ORIGIN]: atomic.origin };
-    const outcome = await client.transact(attempt, {
-      ...hidden,
-      ...timeoutOf(atomic),
-      tickets: [participant],
-      ...(round !== null && { key: round.key, keyAt: participant }),
-    });
+    const outcome = await this.expected.withTickets(
+      atomic.request,
+      () => runs.length > 0,
+      (callees, signal) =>
+        client.transact(attempt, {
+          ...hidden,
+          ...timeoutOf(atomic),
+          tickets: [participant, ...callees],
+          ...(signal !== null && { signal }),
+          ...(round !== null && { key: round.key, keyAt: participant }),
+        }),
+    );
     atomic.transaction = outcome.transaction ?? atomic.transaction;
     counts.outcomes[outcome.kind === "forgotten" ? "unknown" : outcome.kind] += 1;
     const last = runs.find((run) => run.transaction.id === outcome.transaction);
@@ -176,6 +193,7 @@ export class AtomicRequests {
       if (answer === last?.answer) await last.settle("aborted");
       return { answer };
     }
+    if (last !== undefined) this.expected.note(atomic.request, last.called);
     await last?.settle("committed");
     return last?.answer ? { answer: last.answer } : { stored: outcome.value as StoredAtProxy };
   }

@@ -72,6 +72,7 @@ export class Calls {
     if (run !== undefined) {
       const answer = this.callWithin(run, call, response);
       run.calls.push(answer);
+      run.called.push(this.participant);
       // A client behind a load balancer learns only by this header that its call has reached this port.
       const whole = await answer;
       return send(response, { ...whole, headers: [...whole.headers, [CALL_HEADER, "joined"]] });

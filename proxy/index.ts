@@ -86,7 +86,10 @@ export class ApplicationProxy {
       onUnanswered,
       onLibrary: libraryLog(log, name),
     });
-    this.application = new Upstream(options.application, upstreamOf(participant));
+    this.application = new Upstream(options.application, {
+      ...upstreamOf(participant),
+      onConnections: (connections) => this.atomic.noteConnections(connections),
+    });
     this.watch = new ApplicationWatch(options.application);
     this.routes = new AtomicRoutes(options.atomic, options.exceptions);
     this.bodies = new HeldBodies(options);

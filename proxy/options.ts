@@ -25,7 +25,8 @@ export interface ProxyOptions {
   readonly keyUser: string | null;
   /** The header, in lower case, that tells tenants apart; null: there is one tenant; absent: the host is a part of the credential. */
   readonly keyTenant?: string | null;
-  readonly atOnce: number;
+  /** null: it follows the pool of the application. */
+  readonly atOnce: number | null;
   /** The longest body of a request, a response or a call in a transaction. */
   readonly maxBytes: number;
   readonly timeoutMs: number;
@@ -46,7 +47,7 @@ export interface ProxyFlags {
 
 export const proxyDefaults = {
   keyUser: "Authorization",
-  atOnce: 4,
+  atOnce: { least: 4, most: 16 },
   timeoutMs: 10_000,
   maxBytes: 2 ** 20,
 };
@@ -92,7 +93,7 @@ export function readProxy({
     keyUser: readHeader("--key-user", keyUser ?? proxyDefaults.keyUser, "X-Api-Key"),
     ...(keyTenant !== undefined && { keyTenant: readHeader("--key-tenant", keyTenant, "X-Forwarded-Host") }),
     maxBytes: proxyMaxBytes ?? proxyDefaults.maxBytes,
-    atOnce: atomicAtOnce ?? proxyDefaults.atOnce,
+    atOnce: atomicAtOnce ?? null,
     timeoutMs: atomicTimeoutMs ?? proxyDefaults.timeoutMs,
   };
 }

@@ -54,6 +54,8 @@ export class Run {
   readonly transaction: Pick<JoinedTransaction, "id" | "on">;
   /** The application's calls. They never reject. */
   readonly calls: Promise<unknown>[] = [];
+  /** The participant of each call. */
+  readonly called: string[] = [];
   /** Why the run must not commit, also where the coordinator can't know that. */
   failure: FailedCall | null = null;
   readonly ledger = new CallLedger();

@@ -47,6 +47,8 @@ export interface UpstreamOptions {
   readonly onUnanswered: OnUnanswered;
   /** Hears the header Nemcon-Library of a held response. */
   readonly onLibrary: (library: string) => void;
+  /** Hears its header Nemcon-Connections. */
+  readonly onConnections?: (connections: number) => void;
 }
 
 type RequestLine = Pick<IncomingMessage, "method" | "url">;
@@ -171,6 +173,8 @@ export class Upstream {
         onward.off("error", onError).on("error", (error) => answer.complete || fail(error));
         const library = headerOf(answer, LIBRARY_HEADER);
         if (library !== undefined) this.options.onLibrary(library);
+        const connections = Number(headerOf(answer, "Nemcon-Connections"));
+        if (connections > 0) this.options.onConnections?.(connections);
         const chunks: Buffer[] = [];
         let bytes = 0;
         answer.on("error", fail).on("end", () => resolve(wholeAnswerOf(answer, Buffer.concat(chunks))));

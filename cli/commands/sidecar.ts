@@ -85,7 +85,7 @@ export function define(command: Command, shell: Shell): void {
     )
     .option(
       "--atomic-at-once <number>",
-      `begin at most this many transactions at once; keep it below the application's workers (default: ${proxyDefaults.atOnce})`,
+      `begin at most this many transactions at once; keep it below the application's workers (default: half of its pool in Go and Spring, from ${proxyDefaults.atOnce.least} to ${proxyDefaults.atOnce.most}; otherwise ${proxyDefaults.atOnce.least})`,
       requestsAtOnce,
     )
     .option(

@@ -88,7 +88,7 @@ beforeAll(async () => {
   group.add(places.stock, {
     database: fileOf("stock"),
     callees: { bank: places.bank.application },
-    args: [...args, "--key-tenant", "X-Tenant"],
+    args: [...args.toSpliced(2, 2), "--key-tenant", "X-Tenant"],
   });
   group.add(places.bank, {
     database: fileOf("bank"),
@@ -921,6 +921,42 @@ test("the log names each service's library once, and the client does not see it"
   await expect
     .poll(() => sidecar.said.match(/\w+ joins with [^"]+/g))
     .toEqual(["bank joins with nemcon/laravel/4.5.6", "shop joins with nemcon-rails/1.2.3"]);
+});
+
+test("a route's next request brings the tickets of its calls, and commits also if it makes none", async () => {
+  const calling = (isCalling: boolean) => {
+    order = randomUUID();
+    shop.handler = async ({ save, call }) => (save(), isCalling ? (await call("bank"), 201) : 201);
+    return result(fetch(`${FRONT}/orders/${order}`, { method: "POST", body: order }));
+  };
+  bank.handler = ({ save }) => (save(), 200);
+  const [both, alone] = [
+    [201, [1, 0, 1]],
+    [201, [1, 0, 0]],
+  ];
+  expect([await calling(true), await calling(true), await calling(false)]).toEqual([both, both, alone]);
+  expect(await calling(true)).toEqual(both);
+  await group.all[2]!.kill("SIGTERM");
+  onTestFinished(() => group.all[2]!.start());
+  expect(await calling(false)).toEqual(alone);
+});
+
+test.for([
+  ["12", 6],
+  ["1000", 16],
+  ["2", 4],
+] as const)("an application with %s connections gets %i transactions at once", async ([connections, most]) => {
+  const request = () => fetch(`${at(places.stock.front)}/orders`, { method: "POST", body: order });
+  stock.handler = () => ({ status: 200, headers: { "Nemcon-Connections": connections } });
+  expect((await request()).headers.has("Nemcon-Connections")).toBe(false);
+  const { promise: released, resolve: release } = Promise.withResolvers<void>();
+  stock.handler = () => released;
+  stock.seen.length = 0;
+  const responses = Array.from({ length: most + 2 }, request);
+  await expect.poll(() => group.all[1]!.metric('nemcon_service_waiting{kind="begin"}'), { timeout: 30_000 }).toBe(2);
+  await expect.poll(() => stock.seen.length, { timeout: 30_000 }).toBe(most);
+  release();
+  expect(new Set((await Promise.all(responses)).map(({ status }) => status))).toEqual(new Set([201]));
 });
 
 test("a stop takes no new connection, and lets a request in flight call and commit", async () => {

@@ -134,6 +134,8 @@ final class IncomingCall {
     var part = joined.part();
     var failure = part.failure() == null ? ofCalls : part.failure();
     var headers = new HashMap<>(Map.of("Nemcon-Library", LIBRARY));
+    var source = part.source();
+    headers.compute("Nemcon-Connections", (_, _) -> source == null ? null : source.poolSize());
     headers.compute("Nemcon-Once", (_, _) -> part.lastingCall());
     headers.compute(Failure.HEADER, (_, _) -> failure == null ? null : failure.header());
     if (part.failure() == null) {

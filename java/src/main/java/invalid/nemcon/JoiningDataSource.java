@@ -77,6 +77,17 @@ final class JoiningDataSource extends DelegatingDataSource {
     return target.getClass().getName().equals("com.zaxxer.hikari.HikariDataSource");
   }
 
+  /** Returns the most connections of the pool, or null if that is not known. */
+  String poolSize() {
+    try {
+      return isPlainPool()
+          ? "" + target.getClass().getMethod("getMaximumPoolSize").invoke(target)
+          : null;
+    } catch (ReflectiveOperationException ofAnotherVersion) {
+      return null;
+    }
+  }
+
   /** Returns the data source that would open this thread's next connection. */
   DataSource route() throws SQLException {
     var route = target;
