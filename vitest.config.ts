@@ -25,8 +25,8 @@ const isolated = [
  * test beside them would starve. They run before all other files.
  */
 const benchmarks = "test/system/lab/bench*.test.ts";
-/** The last files of their projects: long ones that mostly wait for timeouts of the product, and the short benchmarks. */
-const last = /system\/\w+\/(compare|dev-page|flood|bench-events|bench-tpcc)\.test/;
+/** The last files of their projects: long ones that mostly wait for timeouts of the product. */
+const last = /system\/\w+\/(compare|dev-page|flood)\.test/;
 
 // Only the arguments: the path of the program itself may contain anything.
 const { filter: named } = parseCLI(["vitest", ...process.argv.slice(2)], { allowUnknownOptions: true });

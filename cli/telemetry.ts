@@ -21,15 +21,6 @@ function isWanted(environment: Environment): boolean {
   return asks.some((name) => (environment[name] ?? "") !== "");
 }
 
-/** Whether the SDK is installed, which nemcon does not bring along. */
-export function hasTracing(): boolean {
-  try {
-    return import.meta.resolve(SDK) !== "";
-  } catch {
-    return false;
-  }
-}
-
 /** @returns null: no traces are asked for, or the SDK is not installed, which the log says */
 export async function startTelemetry(environment: Environment, log: Log): Promise<Telemetry | null> {
   if (!isWanted(environment)) return null;

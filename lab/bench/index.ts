@@ -1,14 +1,6 @@
-/** Public API of the benchmarks. `sqlite/`, `postgres/`, `replicas/`, `shop/`, `production/`, `tpcc/` and `events/` each define one, and share the other folders. */
+/** Public API of the benchmark: its list of cases, the harness that runs them, and the tables of its report. */
 
-export { eventsBenchmark } from "./events/benchmark.ts";
-export { runBenchmark, type Benchmark } from "./harness/run.ts";
-export { postgresBenchmark } from "./postgres/benchmark.ts";
-export { productionBenchmark } from "./production/benchmark.ts";
-export { replicasBenchmark } from "./replicas/benchmark.ts";
-export { pageOf } from "./report/page.ts";
-export { contentsOf, type BenchReport, type ReportContents } from "./report/report.ts";
-export { roughTime } from "../index.ts";
-export { shopBenchmark } from "./shop/benchmark.ts";
-export { hasOrmPackages } from "./sqlite/application/packages.ts";
-export { sqliteBenchmark } from "./sqlite/benchmark.ts";
-export { tpccBenchmark } from "./tpcc/benchmark.ts";
+export { allCases, casesNamed } from "./cases.ts";
+export type { BenchCase } from "./harness/case.ts";
+export { runCases, type BenchReport } from "./harness/run.ts";
+export { markdownOf, notesOf, tablesOf } from "./harness/tables.ts";

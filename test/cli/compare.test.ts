@@ -38,7 +38,7 @@ const compare = vi.hoisted(() => vi.fn<(options: CompareOptions) => Promise<Comp
 vi.mock("../../lab/compare/compare.ts", () => ({ compare }));
 
 /** No PostgreSQL is installed. */
-vi.mock("../../lab/bench/postgres/server.ts", () => ({ postgresPrograms: () => null }));
+vi.mock("../../lab/bench/databases/postgres-server.ts", () => ({ postgresPrograms: () => null }));
 
 function finds(found: Parameters<typeof comparedRun>[0], cutShort: string | null = null): void {
   const runs = [{ ...comparedRun(found), perCommit: null, costs: null }];

@@ -121,9 +121,9 @@ const allowed: Readonly<Record<string, Row>> = {
     entries: ["cluster.ts", "fixture/cluster.ts"],
   },
   "lab/bench": {
-    folders: [...processes, "lab/cluster", "embedded", "orm", "participant"],
-    packages: /^(node:|better-sqlite3$|pg$|@grpc\/grpc-js$)/,
-    entries: ["postgres/server.ts", "shop/pair.ts"],
+    folders: [...processes, "lab/cluster", "orm", "participant"],
+    packages: /^(node:|better-sqlite3$|pg$|mariadb$)/,
+    entries: ["databases/postgres-server.ts", "shop/pair.ts"],
   },
   // These entries load no gRPC, so that --help need not wait for it.
   "lab/cluster": { folders: processes, packages: any, entries: ["own-participants.ts"] },

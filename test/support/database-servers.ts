@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { createConnection } from "mariadb";
 import { Client } from "pg";
 import { freePorts } from "../../runtime/process/ports.ts";
-import { PostgresProcess, postgresPrograms } from "../../lab/bench/postgres/server.ts";
+import { PostgresProcess, postgresPrograms } from "../../lab/bench/databases/postgres-server.ts";
 import { condaPrograms } from "./conda.ts";
 import { inCi, inSoak } from "./counts.ts";
 

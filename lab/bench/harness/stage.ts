@@ -1,68 +1,46 @@
-/** The options of a run, and the processes and the directory that its measurements work with. */
+/** The directory, processes and servers that the cases of one family share. All of them end with the stage. */
 
 import { mkdirSync } from "node:fs";
-import { setImmediate as nextTurn } from "node:timers/promises";
-import type { WorkerRole } from "../processes/calls.ts";
-import { Processes, type StartedWorker } from "../processes/processes.ts";
-import type { RunFacts } from "../report/report.ts";
-import type { EarlyEnd } from "./early-end.ts";
+import { Processes } from "../processes/processes.ts";
+import type { TimedProcess } from "../processes/usage.ts";
 
-export interface BenchOptions extends Pick<RunFacts, "rounds" | "seconds" | "workload"> {
-  /** A new directory for the data is created here and removed afterwards; null: in the system's temporary directory. */
-  readonly directory: string | null;
-  /** The size of the warm-up before the first round, whose results are not used; 0: there is none. */
-  readonly warmUpSeconds: number;
-  /** Which of the benchmark's parts are measured. */
-  readonly only: ReadonlySet<string>;
-  /** Whether one measurement is repeated at the end, with a CPU profile of each process. */
-  readonly profile: boolean;
-  /** Ends the run early. It then reports the measurements that are complete. */
-  readonly signal: AbortSignal;
-  /** Called before each step. */
-  readonly progress: (what: string) => void;
-}
-
-export interface BenchRun extends Omit<BenchOptions, "directory" | "profile"> {
-  /** The run's own directory. */
+export interface StagePlan {
   readonly directory: string;
   /** The directory that the user chose. Other users, such as PostgreSQL's, can't enter the run's own. */
   readonly parentDirectory: string;
-  /** Where each process writes its CPU profile; null: this is not the profiled run. */
+  /** Where each Node process writes its CPU profile; null: none does. */
   readonly profiles: string | null;
-  readonly earlyEnd: EarlyEnd;
+  /** The rows of each table from which transactions draw, and the seed of their draws. */
+  readonly workload: { readonly records: number; readonly seed: number };
+  readonly progress: (what: string) => void;
 }
 
-export interface Stage extends BenchRun {
+export class Stage {
+  readonly plan: StagePlan;
   readonly processes: Processes;
-  /** The client process. */
-  readonly load: StartedWorker;
-  /** Rejects when the run is stopped, or a process is lost. */
-  readonly interrupted: Promise<never>;
-}
+  /** The database servers, whose CPU time counts for the way that has the turn. */
+  readonly servers: TimedProcess[] = [];
+  private readonly started = new Map<unknown, Promise<unknown>>();
+  private readonly closers = new AsyncDisposableStack();
 
-/** Starts a client process, runs `work`, and then always stops all processes of the stage. */
-export async function withStage<Result>(
-  run: BenchRun,
-  client: WorkerRole,
-  work: (stage: Stage) => Promise<Result>,
-): Promise<Result> {
-  mkdirSync(run.directory, { recursive: true });
-  const processes = new Processes(run.directory, run.profiles);
-  try {
-    run.progress("starting");
-    const interrupted = Promise.race([stopped(run.signal), processes.lost]);
-    const stage = { ...run, processes, interrupted, load: processes.worker("load", client) };
-    // Rounds that are interrupted return their results within one turn of the event loop.
-    return await Promise.race([work(stage), interrupted.catch(() => nextTurn(interrupted))]);
-  } finally {
-    await processes.stop();
+  constructor(plan: StagePlan) {
+    mkdirSync(plan.directory, { recursive: true });
+    this.plan = plan;
+    this.processes = new Processes(plan.directory, plan.profiles);
   }
-}
 
-function stopped(signal: AbortSignal): Promise<never> {
-  return new Promise((_resolve, reject) => {
-    const end = (): void => reject(signal.reason instanceof Error ? signal.reason : new Error("stopped"));
-    if (signal.aborted) end();
-    else signal.addEventListener("abort", end, { once: true });
-  });
+  /** Starts something at its first use. */
+  once<Started>(key: unknown, start: () => Promise<Started>): Promise<Started> {
+    return this.started.getOrInsertComputed(key, start) as Promise<Started>;
+  }
+
+  /** Call this before the start that it undoes. @throws once the stage has ended, so that nothing starts after that */
+  atEnd(close: () => void | Promise<void>): void {
+    this.closers.defer(close);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.processes.stop();
+    await this.closers.disposeAsync();
+  }
 }

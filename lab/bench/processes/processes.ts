@@ -1,13 +1,14 @@
-/** The processes of a run: nemcon's servers and the benchmark's own processes. All of them end with the run. */
+/** The processes of a run: nemcon's servers, the benchmark's own processes, and other programs. All of them end with the run. */
 
-import { execFile, spawn, type ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { appendFileSync, closeSync, openSync, readFileSync } from "node:fs";
+import { connect } from "node:net";
 import { basename, join } from "node:path";
-import { createInterface } from "node:readline";
+import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { commandFile, serverNode, sharedCompileCache } from "../../../runtime/process/index.ts";
+import { serverNode, sharedCompileCache } from "../../../runtime/process/index.ts";
 import { describeExit, launch } from "../../cluster/index.ts";
 import { BenchCaller, type WorkerRole } from "./calls.ts";
 import { profiling } from "./profile.ts";
@@ -24,7 +25,17 @@ export interface StartedWorker {
   call<R>(method: string, argument: unknown): Promise<R>;
 }
 
-const LAST_WORDS = 5;
+export interface ProgramOptions {
+  /** Further variables for its environment. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Default: the directory of the run. */
+  readonly directory?: string;
+}
+
+const LAST_WORDS = 12;
+const POLL_MS = 50;
+/** Ends the program's process group when its input closes, which also happens if the benchmark is killed. */
+const WITH_WATCHER = 'exec 3<&0; (read -r _ <&3; kill -TERM 0) >/dev/null 2>&1 & exec "$@" </dev/null 3<&-';
 /** How long a process may take to stop before it is killed, in milliseconds. */
 const STOP_MS = 5_000;
 /** The script is in the folder above, both in the sources and in the package. */
@@ -56,25 +67,15 @@ export class Processes {
     this.lost.catch(() => undefined);
   }
 
-  /**
-   * Starts one of nemcon's servers with default settings, and waits until it is ready. @throws NemconError if it ends
-   * before that
-   *
-   * @param more variables for its environment
-   */
-  async server(
-    directory: string,
-    name: string,
-    args: readonly string[],
-    more: Readonly<Record<string, string>> = {},
-  ): Promise<StartedServer> {
+  /** Starts one of nemcon's servers, and waits until it is ready. @throws NemconError if it ends before that */
+  async server(name: string, args: readonly string[]): Promise<StartedServer> {
     this.checkRuns();
-    const log = logFile(directory, name);
+    const log = logFile(this.directory, name);
     const { child, ready } = launch({
       name,
       args,
       nodeFlags: this.profiling(name),
-      environment: { ...environment, ...more },
+      environment,
       onLine: (line) => appendFileSync(log, `${line}\n`),
       logFile: log,
     });
@@ -83,22 +84,43 @@ export class Processes {
     return { name, pid: child.pid ?? 0, address };
   }
 
-  /** Starts `nemcon sidecar` as users do, without flags of Node. @returns it, with the address for its application */
-  async sidecar(name: string, args: readonly string[]): Promise<StartedServer> {
-    this.checkRuns();
-    const log = logFile(this.directory, name);
-    const all = ["sidecar", "--local", "127.0.0.1:0", ...args, "--", "sh", "-c", 'echo "$NEMCON_URL"; read -r _'];
-    const child = spawn(process.execPath, [commandFile, ...all], { env: environment, detached: true });
-    child.stderr.on("data", (text: Buffer) => appendFileSync(log, text));
-    this.watch(child, log);
-    const url = new Promise<string>((resolve) => createInterface({ input: child.stdout }).once("line", resolve));
-    return { name, pid: child.pid ?? 0, address: new URL(await Promise.race([url, this.lost])).host };
+  /** Starts any program, and waits until these ports of the loopback address take connections. @returns its id */
+  async program(
+    name: string,
+    command: readonly string[],
+    ports: readonly number[],
+    options: ProgramOptions = {},
+  ): Promise<number> {
+    const child = this.spawn(name, command, options);
+    for (const port of ports)
+      while (!(await isListening(port))) {
+        this.checkRuns();
+        await Promise.race([pause(POLL_MS), this.lost]);
+      }
+    return child.pid ?? 0;
   }
 
-  /** Runs a short command of nemcon to its end. @throws Error if it fails */
-  async command(args: readonly string[]): Promise<void> {
+  /** Runs a program to its end. @throws NemconError if it fails */
+  async command(name: string, command: readonly string[], options: ProgramOptions = {}): Promise<void> {
+    const child = this.spawn(name, command, options);
+    this.dismissed.add(child);
+    const [code, signal] = (await once(child, "exit")) as [number | null, NodeJS.Signals | null];
+    if (code !== 0) throw ended(logFile(this.directory, name), describeExit(code, signal));
+  }
+
+  private spawn(name: string, command: readonly string[], options: ProgramOptions): ChildProcess {
     this.checkRuns();
-    await promisify(execFile)(process.execPath, [commandFile, ...args], { env: environment });
+    const log = logFile(this.directory, name);
+    const descriptor = openSync(log, "a");
+    const child = spawn("sh", ["-c", WITH_WATCHER, "sh", ...command], {
+      stdio: ["pipe", descriptor, descriptor],
+      cwd: options.directory ?? this.directory,
+      env: { ...environment, ...options.environment },
+      detached: true,
+    });
+    closeSync(descriptor);
+    this.watch(child, log);
+    return child;
   }
 
   /**
@@ -108,7 +130,7 @@ export class Processes {
    */
   worker(name: string, role: WorkerRole, more: Readonly<Record<string, string>> = {}): StartedWorker {
     this.checkRuns();
-    const [program, ...flags] = role === "fan-out" || role === "tpcc-participant" ? serverNode : [process.execPath];
+    const [program, ...flags] = role === "tpcc-participant" ? serverNode : [process.execPath];
     const log = logFile(this.directory, name);
     const descriptor = openSync(log, "a");
     const child = spawn(program, [...this.profiling(name), ...flags, worker, role], {
@@ -124,8 +146,14 @@ export class Processes {
     return { name, pid: child.pid ?? 0, call: (method, argument) => caller.call(method, argument) };
   }
 
-  private profiling(name: string): string[] {
+  /** The options of Node with which a process of this name writes its profile, if the run has profiles. */
+  profiling(name: string): string[] {
     return this.profiles === null ? [] : profiling(this.profiles, name);
+  }
+
+  /** The end of what a process has printed. */
+  lastWords(name: string): string {
+    return lastWordsIn(logFile(this.directory, name));
   }
 
   /** Ends all processes. */
@@ -175,9 +203,27 @@ export class Processes {
   }
 }
 
+function isListening(port: number): Promise<boolean> {
+  const socket = connect(port, "127.0.0.1");
+  return once(socket, "connect")
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
+}
+
 function ended(log: string, why: string): NemconError {
-  const words = readFileSync(log, "utf8").trim().split("\n").slice(-LAST_WORDS).join(" ");
-  return new NemconError("INTERNAL", `${basename(log, ".log")} ended in the middle (${why}): ${words}`);
+  return new NemconError("INTERNAL", `${basename(log, ".log")} ended in the middle (${why}): ${lastWordsIn(log)}`);
+}
+
+/** The frames of stack traces are left out, since they would push out the error. */
+function lastWordsIn(log: string): string {
+  const lines = readFileSync(log, "utf8").trim().split("\n");
+  return lines
+    .filter((line) => !/^(\s+at |#\d+ )/.test(line))
+    .slice(-LAST_WORDS)
+    .join(" ");
 }
 
 function logFile(directory: string, name: string): string {

@@ -46,15 +46,14 @@ export function profiling(directory: string, process: string): string[] {
   return ["--cpu-prof", `--cpu-prof-dir=${join(directory, process)}`, `--cpu-prof-interval=${SAMPLE_US}`];
 }
 
-/** Reads the busiest profile of each process and its children: the client's, the coordinator's, and then the others by name. */
+/** Reads the busiest profile of each process and its children, in the order of their names. */
 export function readProfiles(directory: string): Profile[] {
-  const rank = (process: string): number => ["coordinator", "load"].indexOf(process);
   const all = globSync(`*/${MAIN_THREADS}`, { cwd: directory }).map((file) =>
     summedUp(dirname(file), JSON.parse(readFileSync(join(directory, file), "utf8")) as CpuProfile),
   );
   const busiestLast = all.toSorted((a, b) => a.busySeconds - b.busySeconds);
-  return [...new Map(busiestLast.map((each) => [each.process, each])).values()].toSorted(
-    (a, b) => rank(b.process) - rank(a.process) || a.process.localeCompare(b.process),
+  return [...new Map(busiestLast.map((each) => [each.process, each])).values()].toSorted((a, b) =>
+    a.process.localeCompare(b.process),
   );
 }
 

@@ -1,12 +1,9 @@
 /** A network between the processes of a benchmark, which adds about a millisecond to every round trip. */
 
-import { latencyOf, Samples } from "../../index.ts";
 import { LinkProxies } from "../../cluster/index.ts";
-import type { BenchDatabase } from "../databases/connections.ts";
 
 /** Timers count whole milliseconds, so data that waits at least this long waits for one on average. Answers don't wait. */
 const LEAST_DELAY_MS = 0.3;
-const PINGS = 200;
 
 export class SlowNetwork {
   private readonly proxies = new LinkProxies();
@@ -24,15 +21,4 @@ export class SlowNetwork {
   close(): void {
     this.proxies.close();
   }
-}
-
-/** The median time of a statement that does nothing. */
-export async function roundTripMs(database: BenchDatabase): Promise<number> {
-  const samples = new Samples();
-  for (let ping = 0; ping < PINGS; ping += 1) {
-    const beganMs = performance.now();
-    await database.rows("SELECT");
-    samples.add(performance.now() - beganMs);
-  }
-  return latencyOf(samples).p50;
 }

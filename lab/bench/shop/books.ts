@@ -1,11 +1,10 @@
 /** Compares the two databases with each other, and with what the buyers were told. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import type { BenchDatabase } from "../databases/connections.ts";
-import type { AnswerCounts } from "../load/turns.ts";
+import type { BenchDatabase } from "../databases/connection.ts";
+import type { BenchAnswer } from "../harness/tally.ts";
 
-/** Without a key, so that an order that is booked twice shows. */
-export const ENTRIES = "CREATE TABLE entry (transfer int NOT NULL, account int NOT NULL, cents int NOT NULL)";
+type OrderCounts = Readonly<Record<BenchAnswer["kind"], number>>;
 
 export interface ShopBook {
   /** The order of each entry. */
@@ -16,15 +15,14 @@ export interface ShopBook {
   readonly wrongBalances: number;
 }
 
-const PREPARED = "SELECT count(*) FROM pg_prepared_xacts WHERE database = current_database()";
 const WRONG_BALANCES = `SELECT count(*) FROM account
-  LEFT JOIN (SELECT account AS id, sum(cents) FROM entry GROUP BY account) AS entries USING (id)
-  WHERE balance <> coalesce(sum, 0)`;
-const SETTLED_WITHIN_MS = 60_000;
+  LEFT JOIN (SELECT account AS id, sum(cents) AS total FROM entry GROUP BY account) AS entries USING (id)
+  WHERE balance <> coalesce(total, 0)`;
+const SETTLED_WITHIN_MS = 30_000;
 const POLL_MS = 50;
 
 /** @returns the contradictions, as sentences */
-export function bookViolations(books: readonly ShopBook[], { committed, unknown }: AnswerCounts): string[] {
+export function bookViolations(books: readonly ShopBook[], { committed, unknown }: OrderCounts): string[] {
   const { size: booked } = new Set(books.flatMap(({ orders }) => orders));
   const violations: string[] = [];
   if (booked < committed || booked > committed + unknown)
@@ -36,38 +34,39 @@ export function bookViolations(books: readonly ShopBook[], { committed, unknown 
     const repeats = counts.reduce((sum, count) => sum + Math.max(0, count - entries), 0);
     const incomplete = counts.filter((count) => count < entries).length;
     if (repeats > 0) violations.push(`${repeats} entries repeat an order`);
-    if (incomplete > 0) violations.push(`${incomplete} orders lack the entry of a call`);
+    if (incomplete > 0) violations.push(`${incomplete} orders lack an entry`);
     if (wrongBalances > 0) violations.push(`${wrongBalances} balances differ from their entries`);
   }
   return violations;
 }
 
-/**
- * Waits until every order is decided, checks the books, and empties them for the next measurement.
- *
- * @param calls how often an order has called the service of the second database
- */
+/** Waits until every order is decided and applied, checks the books, and empties them for the next measurement. */
 export async function closeBooks(
   databases: readonly BenchDatabase[],
-  answers: AnswerCounts,
-  calls = 1,
+  told: OrderCounts,
+  entries: number,
 ): Promise<string[]> {
-  const deadlineMs = performance.now() + SETTLED_WITHIN_MS;
-  for (const database of databases)
-    while ((await database.number(PREPARED)) > 0) {
-      if (performance.now() > deadlineMs) return ["transactions are still prepared a minute after the last answer"];
-      await pause(POLL_MS);
+  for (const endMs = performance.now() + SETTLED_WITHIN_MS; ; await pause(POLL_MS)) {
+    const prepared = await Promise.all(databases.map((database) => database.countPrepared()));
+    const books = await Promise.all(databases.map((database) => readBook(database, entries)));
+    if (prepared.some((count) => count > 0)) {
+      if (performance.now() > endMs) return ["transactions are still prepared long after the last answer"];
+      continue;
     }
-  const books = await Promise.all(databases.map(takeBook));
-  return bookViolations(
-    books.map((book, at) => ({ ...book, entries: at === 0 ? 1 : calls })),
-    answers,
-  );
+    const violations = bookViolations(books, told);
+    // SQLite shows no prepared work, and a consumer commits after its handler has returned.
+    if (violations.length > 0 && performance.now() < endMs) continue;
+    for (const database of databases)
+      await database.commit([
+        { sql: "DELETE FROM entry" },
+        { sql: "UPDATE account SET balance = 0 WHERE balance <> 0" },
+      ]);
+    return violations;
+  }
 }
 
-async function takeBook(database: BenchDatabase): Promise<ShopBook> {
-  const wrongBalances = await database.number(WRONG_BALANCES);
-  const entries = await database.rows<{ transfer: number }>("DELETE FROM entry RETURNING transfer");
-  await database.rows("UPDATE account SET balance = 0 WHERE balance <> 0");
-  return { orders: entries.map(({ transfer }) => transfer), wrongBalances };
+async function readBook(database: BenchDatabase, entries: number): Promise<ShopBook> {
+  const [wrongBalances] = (await database.rows(WRONG_BALANCES)).flat();
+  const orders = (await database.rows("SELECT transfer FROM entry")).flat().map(Number);
+  return { orders, entries, wrongBalances: Number(wrongBalances) };
 }

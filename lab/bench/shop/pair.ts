@@ -1,16 +1,14 @@
-/** The shop's two enlisted services, for a caller that has its own cluster and places each order itself. */
+/** The shop's two enlisted services for `nemcon compare`, which has its own cluster and places each order itself. */
 
 import type { ProtocolName } from "../../../protocols/index.ts";
 import type { WantedWork } from "../../index.ts";
+import type { answerOf } from "../harness/tally.ts";
 import type { Processes, StartedWorker } from "../processes/processes.ts";
-import type { OrderOutcome, ShopOrder } from "./order.ts";
-import type { ShopServicePlan, SingleOrder } from "./service.ts";
-import type { ShopServiceName } from "./situations.ts";
+import type { ShopOrder, ShopServiceName } from "./order.ts";
+import type { PairOrder, PairServicePlan } from "./pair-service.ts";
 
-export { accountsSchema } from "../databases/accounts.ts";
 export { Processes } from "../processes/processes.ts";
-export { ENTRIES } from "./books.ts";
-export { SHOP_SERVICES } from "./situations.ts";
+export { accountsSchema, ENTRIES, SHOP_SERVICES } from "./order.ts";
 
 export class ShopPair {
   private readonly orders: StartedWorker;
@@ -18,29 +16,20 @@ export class ShopPair {
   private readonly protocol: ProtocolName;
 
   constructor(processes: Processes, protocol: ProtocolName) {
-    this.orders = processes.worker(`orders-service-${protocol}`, "shop-service");
-    this.stock = processes.worker(`stock-service-${protocol}`, "shop-service");
+    this.orders = processes.worker(`orders-service-${protocol}`, "pair");
+    this.stock = processes.worker(`stock-service-${protocol}`, "pair");
     this.protocol = protocol;
   }
 
   async open(coordinators: readonly string[], urlOf: (name: ShopServiceName) => string): Promise<void> {
-    const origins = {
-      orders: await this.orders.call<string>("listen", null),
-      stock: await this.stock.call<string>("listen", null),
-    };
-    const common = {
-      origins,
-      coordinator: coordinators.join(),
-      way: "enlisted" as const,
-      workload: null,
-    };
-    for (const name of ["orders", "stock"] as const)
-      await this[name].call("open", { ...common, name, url: urlOf(name) } satisfies ShopServicePlan);
+    const open = (name: ShopServiceName, stock: string | null): Promise<string> =>
+      this[name].call("open", { coordinators, database: urlOf(name), stock } satisfies PairServicePlan);
+    await open("orders", await open("stock", null));
   }
 
   /** @throws Error if the service's process has ended */
-  place(parts: ShopOrder["parts"], timeoutMs: number): Promise<OrderOutcome> {
-    return this.orders.call("place", { parts, timeoutMs, protocol: this.protocol } satisfies SingleOrder);
+  place(order: ShopOrder, timeoutMs: number): ReturnType<typeof answerOf> {
+    return this.orders.call("place", { order, timeoutMs, protocol: this.protocol } satisfies PairOrder);
   }
 
   /** Resolves when both services have finished their parts of an order, whose commit then waits for `release`. */

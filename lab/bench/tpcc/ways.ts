@@ -3,9 +3,11 @@
 import assert from "node:assert/strict";
 import Database from "better-sqlite3";
 import type { Client, Transacted, Transaction } from "../../../client/index.ts";
-import type { TpccWay } from "./parts.ts";
+import { numbered } from "../databases/connection.ts";
 import { siteOf } from "./scale.ts";
 import { runWork, workOf, type TpccRows, type TpccStatement, type TpccVisit } from "./transactions.ts";
+
+export type TpccWay = "plain" | "functions" | "statements" | "postgres";
 
 /** The value of a commit is the result of the last visit. */
 export type TpccRunner = (
@@ -80,8 +82,4 @@ export function nemconRunner(client: Client, way: TpccWay): TpccRunner {
       return results.at(-1) ?? "";
     });
   };
-}
-
-function numbered(sql: string): string {
-  return sql.split("?").reduce((text, rest, number) => `${text}$${number}${rest}`);
 }

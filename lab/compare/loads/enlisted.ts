@@ -9,8 +9,7 @@ import type { Transfers } from "./transfers.ts";
 export function enlistedLoad(protocol: ProtocolName, transfers: Transfers, services: ShopPair): ProtocolLoad {
   const next = (): Job => {
     const { number, account, deltas } = transfers.draw();
-    const partAt = (service: "orders" | "stock") =>
-      ({ service, number, account, cents: deltas.get(service) ?? 0, delayMs: 0 }) as const;
+    const partAt = (service: "orders" | "stock") => ({ number, accounts: [account], cents: deltas.get(service) ?? 0 });
     const run: Job["run"] = async (_client, timeoutMs) => {
       const { told, reason = "" } = await services.place([partAt("orders"), partAt("stock")], timeoutMs);
       return { type: "order", number, deltas, outcome: told ?? { kind: "refused", reason } };

@@ -3,7 +3,7 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { loadDriver } from "../../../runtime/drivers/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
-import { PostgresProcess, postgresPrograms } from "../../bench/postgres/server.ts";
+import { PostgresProcess, postgresPrograms } from "../../bench/databases/postgres-server.ts";
 
 const REMOVALS = 5;
 

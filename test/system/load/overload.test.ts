@@ -1,7 +1,7 @@
 /**
  * More clients than a coordinator takes at a time: transactions go on being committed, the rest is refused before it
  * begins with a hint, and nothing stays behind. How much is committed in time is held in virtual time by
- * test/coordinator/admission/admission.test.ts, and measured by `nemcon bench --only streamed,overload`.
+ * test/coordinator/admission/admission.test.ts.
  */
 
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";

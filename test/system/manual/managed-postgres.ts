@@ -5,7 +5,7 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { onTestFinished } from "vitest";
-import { PostgresProcess } from "../../../lab/bench/postgres/server.ts";
+import { PostgresProcess } from "../../../lab/bench/databases/postgres-server.ts";
 import { setStandbys } from "../../integration/databases/standbys.ts";
 import { condaPrograms } from "../../support/conda.ts";
 import { startServer, type DatabaseServer } from "../../support/database-servers.ts";

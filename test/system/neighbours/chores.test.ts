@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { postgresPrograms } from "../../../lab/bench/postgres/server.ts";
+import { postgresPrograms } from "../../../lab/bench/databases/postgres-server.ts";
 import { enlist } from "../../../orm/index.ts";
 import { ExternalCluster } from "../../integration/databases/cluster.ts";
 import { condaPrograms } from "../../support/conda.ts";

@@ -16,6 +16,7 @@ test.each([
   ["an aborted order that is booked", [book(1, 2, 3, 4), book(1, 2, 3, 4)], "but 4 are booked"],
   ["two halves of different orders", [book(1, 2), book(1, 3)], "in only one database"],
   ["a rerun that is booked too", [book(1, 2, 2), book(1, 2, 2)], "repeat an order"],
+  ["half of a large order", [{ ...book(1, 1, 2), entries: 2 }, book(1, 2)], "lack an entry"],
   ["a lost update", [book(1, 2), { ...book(1, 2), wrongBalances: 1 }], "balances differ"],
 ])("it finds %s", (_what, books, words) => {
   expect(bookViolations(books, answers)).toContainEqual(expect.stringContaining(words));

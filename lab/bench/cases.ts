@@ -1,0 +1,18 @@
+/** The list of cases, and how names choose from it. */
+
+import { matchesGlob } from "node:path";
+import { directCases } from "./direct/cases.ts";
+import { familyOf, type BenchCase } from "./harness/case.ts";
+import { productionCases } from "./production/cases.ts";
+import { tpccCases } from "./tpcc/cases.ts";
+
+export const allCases: readonly BenchCase[] = [
+  ...productionCases,
+  ...(["postgres", "mysql", "mariadb", "sqlite"] as const).flatMap(directCases),
+  ...tpccCases,
+];
+
+/** @param word the name of a case, of one of its figures or of a family, or a pattern with `*` */
+export function casesNamed(word: string): BenchCase[] {
+  return allCases.filter((each) => matchesGlob(each.name, word) || [familyOf(each), each.reruns?.name].includes(word));
+}
