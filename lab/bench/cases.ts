@@ -3,12 +3,16 @@
 import { matchesGlob } from "node:path";
 import { directCases } from "./direct/cases.ts";
 import { familyOf, type BenchCase } from "./harness/case.ts";
+import { messageCases } from "./messages/cases.ts";
 import { productionCases } from "./production/cases.ts";
+import { takeoverCases } from "./production/takeovers.ts";
 import { tpccCases } from "./tpcc/cases.ts";
 
 export const allCases: readonly BenchCase[] = [
   ...productionCases,
   ...(["postgres", "mysql", "mariadb", "sqlite"] as const).flatMap(directCases),
+  ...messageCases,
+  ...takeoverCases,
   ...tpccCases,
 ];
 

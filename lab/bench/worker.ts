@@ -5,6 +5,7 @@ import { answerCalls, type Methods, type WorkerRole } from "./processes/calls.ts
 const roles = {
   production: () => import("./production/service.ts"),
   direct: () => import("./direct/client.ts"),
+  messages: () => import("./messages/service.ts"),
   tpcc: () => import("./tpcc/load.ts"),
   "tpcc-participant": () => import("./tpcc/participant.ts"),
   pair: () => import("./shop/pair-service.ts"),
