@@ -6,6 +6,7 @@ const roles = {
   production: () => import("./production/service.ts"),
   direct: () => import("./direct/client.ts"),
   messages: () => import("./messages/service.ts"),
+  buyers: () => import("./stacks/buyers.ts"),
   tpcc: () => import("./tpcc/load.ts"),
   "tpcc-participant": () => import("./tpcc/participant.ts"),
   pair: () => import("./shop/pair-service.ts"),

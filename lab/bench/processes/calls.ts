@@ -13,7 +13,7 @@ type Return =
   | { readonly id: number; readonly error: { readonly message: string; readonly stack: string } };
 
 /** What a process of the benchmark does. */
-export type WorkerRole = "production" | "direct" | "messages" | "tpcc" | "tpcc-participant" | "pair";
+export type WorkerRole = "production" | "direct" | "messages" | "buyers" | "tpcc" | "tpcc-participant" | "pair";
 
 /** The methods that a process offers, by name. */
 export type Methods = Readonly<Record<string, (argument: never) => unknown>>;

@@ -1,0 +1,85 @@
+package main
+
+// XA by dtm's HTTP API. dtm's own Go client takes the same steps, but opens a new connection for each branch.
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+)
+
+func callDtm(ctx context.Context, action, gid string, fields map[string]any) error {
+	fields["gid"], fields["trans_type"] = gid, "xa"
+	body, err := json.Marshal(fields)
+	if err != nil {
+		return err
+	}
+	return post(ctx, "http://"+os.Getenv("PEER")+"/api/dtmsvr/"+action, string(body))
+}
+
+// orderOnDtm answers after the second phase, as nemcon does.
+func orderOnDtm(ctx context.Context, query url.Values) error {
+	gid := rand.Text()
+	query.Set("gid", gid)
+	tell := func(action string) error { return callDtm(ctx, action, gid, map[string]any{"wait_result": true}) }
+	if err := tell("prepare"); err != nil {
+		return err
+	}
+	if err := order(ctx, query); err != nil {
+		return errors.Join(err, tell("abort"))
+	}
+	return tell("submit")
+}
+
+func branchName(gid, branch string) string {
+	return "'" + strings.ReplaceAll(gid+"-"+branch, "'", "''") + "'"
+}
+
+func prepareBranch(ctx context.Context, query url.Values, cents int) (err error) {
+	gid, branch := query.Get("gid"), "01"
+	if cents > 0 {
+		branch = "02"
+	}
+	connection, err := db.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer connection.Close()
+	if _, err = connection.ExecContext(ctx, "BEGIN"); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			connection.ExecContext(context.WithoutCancel(ctx), "ROLLBACK")
+		}
+	}()
+	if _, err = connection.ExecContext(ctx, "INSERT INTO barrier VALUES ($1, $2) ON CONFLICT DO NOTHING", gid, branch); err != nil {
+		return err
+	}
+	if err = runStatements(ctx, connection, query, cents); err != nil {
+		return err
+	}
+	if err = callDtm(ctx, "registerBranch", gid, map[string]any{"branch_id": branch, "url": "http://" + listen + "/finish"}); err != nil {
+		return err
+	}
+	_, err = connection.ExecContext(ctx, "PREPARE TRANSACTION "+branchName(gid, branch))
+	return err
+}
+
+// finishBranch takes a pool of its own, since the connections for work may all wait for the branch's locks.
+func finishBranch(pool *sql.DB) work {
+	return func(ctx context.Context, query url.Values) error {
+		verb := "ROLLBACK"
+		if query.Get("op") == "commit" {
+			verb = "COMMIT"
+		}
+		_, err := pool.ExecContext(ctx, fmt.Sprintf("%s PREPARED %s", verb, branchName(query.Get("gid"), query.Get("branch_id"))))
+		return err
+	}
+}

@@ -1,0 +1,143 @@
+// The application in Go. ../stack.ts says what it serves.
+package main
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+	"nemcon.invalid/nemcon"
+)
+
+var (
+	way    = os.Getenv("WAY")
+	listen = "127.0.0.1:" + os.Getenv("PORT")
+	db     = openPool()
+	client = http.DefaultClient
+)
+
+type work func(ctx context.Context, query url.Values) error
+
+type session interface {
+	ExecContext(context.Context, string, ...any) (sql.Result, error)
+	QueryRowContext(context.Context, string, ...any) *sql.Row
+}
+
+func main() {
+	http.DefaultTransport.(*http.Transport).MaxIdleConnsPerHost = 64
+	var handler http.Handler = http.DefaultServeMux
+	if way == "code" || way == "proxy" {
+		db, client = nemcon.Enlist(db), nemcon.Calls
+		handler = nemcon.Middleware(db)(handler)
+	}
+	switch way {
+	case "code":
+		route("/orders", orderInCode)
+	case "peer":
+		route("/orders", orderOnDtm)
+		route("/finish", finishBranch(openPool()))
+	default:
+		route("/orders", order)
+	}
+	route("/stock", func(ctx context.Context, query url.Values) error { return book(ctx, query, 1) })
+	log.Fatal(http.ListenAndServe(listen, handler))
+}
+
+func openPool() *sql.DB {
+	pool, err := sql.Open("pgx", os.Getenv("DATABASE")+"?sslmode=disable")
+	if err != nil {
+		log.Fatal(err)
+	}
+	pool.SetMaxOpenConns(32)
+	pool.SetMaxIdleConns(32)
+	return pool
+}
+
+func route(path string, run work) {
+	http.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
+		if err := run(r.Context(), r.URL.Query()); err != nil {
+			log.Print(err)
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	})
+}
+
+func orderInCode(ctx context.Context, query url.Values) error {
+	run := func(ctx context.Context) error { return order(ctx, query) }
+	if query.Has("key") {
+		return nemcon.Transact(ctx, db, run, nemcon.WithKey(query.Get("key")))
+	}
+	return nemcon.Transact(ctx, db, run)
+}
+
+func order(ctx context.Context, query url.Values) error {
+	if err := book(ctx, query, -1); err != nil {
+		return err
+	}
+	call := url.Values{"number": query["number"], "accounts": query["stock"], "gid": query["gid"]}
+	err := post(ctx, os.Getenv("STOCK")+"/stock?"+call.Encode(), "")
+	if query.Has("fails") {
+		return errors.New("this order is meant to fail")
+	}
+	return err
+}
+
+func book(ctx context.Context, query url.Values, cents int) error {
+	if way == "peer" {
+		return prepareBranch(ctx, query, cents)
+	}
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+	if err := runStatements(ctx, tx, query, cents); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+func runStatements(ctx context.Context, s session, query url.Values, cents int) error {
+	number, _ := strconv.Atoi(query.Get("number"))
+	for text := range strings.SplitSeq(query.Get("accounts"), ",") {
+		account, _ := strconv.Atoi(text)
+		var balance int64
+		if err := s.QueryRowContext(ctx, "SELECT balance FROM account WHERE id = $1", account).Scan(&balance); err != nil {
+			return err
+		}
+		if _, err := s.ExecContext(ctx, "UPDATE account SET balance = balance + $1 WHERE id = $2", cents, account); err != nil {
+			return err
+		}
+		if _, err := s.ExecContext(ctx, "INSERT INTO entry VALUES ($1, $2, $3)", number, account, cents); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func post(ctx context.Context, address, body string) error {
+	request, err := http.NewRequestWithContext(ctx, "POST", address, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	said, err := io.ReadAll(response.Body)
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s answers %d: %s", address, response.StatusCode, said)
+	}
+	return err
+}

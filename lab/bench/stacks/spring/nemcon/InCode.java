@@ -1,0 +1,20 @@
+package shop;
+
+import invalid.nemcon.Atomic;
+import org.springframework.stereotype.Component;
+
+/** Begins nemcon's transaction. The starter adds the tickets to the calls. */
+@Component
+public class InCode implements Shop.Coordination {
+  @Override
+  @Atomic
+  public void run(Runnable order) {
+    order.run();
+  }
+
+  @Override
+  @Atomic(key = "#key")
+  public void runOnce(String key, Runnable order) {
+    order.run();
+  }
+}

@@ -1,0 +1,20 @@
+<!-- Seata's server. Later releases of it are not published for Maven. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>org.springframework.boot</groupId>
+    <artifactId>spring-boot-starter-parent</artifactId>
+    <version>2.7.17</version>
+  </parent>
+  <artifactId>seata-server-libraries</artifactId>
+  <dependencies>
+    <dependency>
+      <groupId>io.seata</groupId>
+      <artifactId>seata-server</artifactId>
+      <version>2.0.0</version>
+      <exclusions>
+        <exclusion><groupId>org.slf4j</groupId><artifactId>slf4j-log4j12</artifactId></exclusion>
+      </exclusions>
+    </dependency>
+  </dependencies>
+</project>
