@@ -27,7 +27,7 @@ const usual: BenchCase[] = [
     title: "on one hot row at the callee, with the network",
     load: loadOf(32, true),
     ...delayed,
-    target: 0.62,
+    target: 0.75,
   },
   {
     name: "production-latency",
@@ -35,7 +35,7 @@ const usual: BenchCase[] = [
     load: loadOf(1),
     ...delayed,
     compares: "p50",
-    target: 1.3,
+    target: 1.2,
   },
 ];
 

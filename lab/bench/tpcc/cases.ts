@@ -20,8 +20,8 @@ function wayOf(name: TpccWay, size: number, title: string, warmUpRate: number): 
 /** Here the data grows with the size, so each size has ways of its own. */
 function casesOf(size: number): BenchCase[] {
   const byStatement = {
-    subject: wayOf("statements", size, "nemcon on SQLite", 125),
-    baseline: wayOf("postgres", size, "nemcon on PostgreSQL", 125),
+    subject: wayOf("statements", size, "on SQLite", 125),
+    baseline: wayOf("postgres", size, "on PostgreSQL", 125),
     turnMs: 2_000,
   };
   const usual: BenchCase[] = [
@@ -47,7 +47,7 @@ function casesOf(size: number): BenchCase[] {
       subject: wayOf("functions", size, "functions as operations on SQLite", 375),
       baseline: wayOf("plain", size, "plain better-sqlite3, forced and not atomic", 375),
       turnMs: 2_000,
-      target: 0.25,
+      target: 0.27,
       needsDisk: true,
     },
   ];
