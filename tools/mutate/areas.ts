@@ -377,6 +377,10 @@ export const areas: Readonly<Record<string, Area>> = {
     ],
   },
   overlaps: { sources: ["client/overlaps.ts"], tests: ["test/client/overlaps.test.ts"] },
+  "background-sync": {
+    sources: ["runtime/journal/background-sync.ts"],
+    tests: ["test/runtime/journal/background-sync.test.ts"],
+  },
   "id-check": { sources: ["coordinator/ids/check.ts"], tests: ["test/coordinator/ids/check.test.ts"] },
   "stream-ids": {
     sources: ["coordinator/ids/stream-ids.ts", "runtime/grpc/renewed-stub.ts", "client/submit/ids.ts"],
