@@ -1,11 +1,10 @@
 /** What Rails and Laravel send to PostgreSQL around a statement, and that a request can't tell. */
 
-import { once } from "node:events";
-import { connect, createServer, type AddressInfo } from "node:net";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { sharedCoordinator, sharedServer } from "../../integration/databases/enlist/servers.ts";
 import { postSteps, sendJoined, type Caller } from "../../orm/frameworks/joined.ts";
 import { FRAMEWORKS, isFrameworkMissing, startApplication, type Application } from "../../orm/frameworks/launch.ts";
+import { countedWire } from "../../support/counted-wire.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { eventually } from "../processes.ts";
 
@@ -13,25 +12,6 @@ const LOOK_UP = "SELECT free FROM stock WHERE id = 1";
 const SAVE = "UPDATE stock SET free = 5 WHERE id = 1";
 const FAILING = "TRY UPDATE stock SET free = -1";
 const note = (id: number) => `INSERT INTO notes VALUES (${id})`;
-
-/** A round trip begins when the application sends after it has received. */
-async function countedWire(direct: string) {
-  const wire = { trips: 0, sent: "" };
-  const server = createServer({ noDelay: true }, (near) => {
-    const far = connect({ host: "127.0.0.1", port: Number(new URL(direct).port), noDelay: true });
-    let isAnswered = true;
-    near.on("data", (bytes: Buffer) => {
-      if (isAnswered) wire.trips += 1;
-      wire.sent += bytes.toString("latin1");
-      isAnswered = false;
-    });
-    far.on("data", () => (isAnswered = true));
-    near.on("error", String).pipe(far).on("error", String).pipe(near);
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const url = Object.assign(new URL(direct), { port: (server.address() as AddressInfo).port }).href;
-  return Object.assign(wire, { url, close: () => server.close() });
-}
 
 describe.skipIf(FRAMEWORKS.some(isFrameworkMissing) || isMissing("postgres"))("on PostgreSQL", () => {
   const [server, coordinator] = [sharedServer("postgres"), sharedCoordinator()];

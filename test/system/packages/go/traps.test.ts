@@ -4,6 +4,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { Puppet } from "../../../contract/puppet.ts";
 import { sharedCoordinator, sharedServer } from "../../../integration/databases/enlist/servers.ts";
 import { shared } from "../../../orm/shared.ts";
+import { countedWire } from "../../../support/counted-wire.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { DRIVERS, sharedService } from "./service.ts";
 
@@ -24,6 +25,7 @@ const SAME = [
   ["a write beside open rows", "open-rows", "200 VARCHAR3 <nil>", "a,b"],
   ["goroutines that share the context", "goroutines", "200 2", "a,b"],
   ["a query beside an open transaction", "read-beside", "200 1<nil>", "a"],
+  ["a savepoint around such a query", "rollback-after-read-beside", "200 <nil>", "a"],
   ["a commit after a caught error", "commit-after-error", "200 true <nil>", "a"],
   ["a transaction that its context rolls back", "cancelled-transaction", "200 ok", "a"],
   ["a short statement whose context ends", "timeout", "200 true <nil>", "a"],
@@ -111,6 +113,22 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
 
     test.for(REFUSED)("the handler %s commits nothing, and its caller learns why", async ([path, cause]) => {
       expect(await joined(path, "commit")).toEqual([matching(`^50\\d ${cause}`), "aborted", ""]);
+    });
+
+    test("a part adds three round trips and one for each look-up, and a plain transaction prepares once", async () => {
+      const wire = await countedWire(site().database);
+      const service = await start(driver, wire.url);
+      onTestFinished(async () => void (await service.close(), wire.close()));
+      const tripsOf = async (send: () => Promise<unknown>) => {
+        await send();
+        wire.trips = 0;
+        await send();
+        return wire.trips;
+      };
+      const plain = await tripsOf(() => post("look-ups", "", service));
+      // lib/pq prepares the join in a round trip of its own, and pgx may test an idle connection.
+      expect(await tripsOf(() => joined("look-ups", "commit", service))).toBeLessThanOrEqual(plain + 10 + 3 + 1);
+      expect(await tripsOf(() => post("prepared-rows", "", service))).toBeLessThanOrEqual(20 + 5);
     });
 
     test("a statement without a context is also refused without a ticket, and a migration runs in Outside", async () => {

@@ -132,6 +132,27 @@ var traps = map[string]func(context.Context) any{
 		must(tx.Stmt(insert).Exec("b"))
 		return tx.Commit()
 	},
+	"look-ups": func(ctx context.Context) any {
+		for range 10 {
+			value(ctx, db, "SELECT n FROM counter")
+		}
+		return "ok"
+	},
+	"prepared-rows": withTx(func(ctx context.Context, tx *sql.Tx) any {
+		update := must(tx.PrepareContext(ctx, "UPDATE counter SET n = n + $1"))
+		for range 20 {
+			must(update.Exec(0))
+		}
+		return tx.Commit()
+	}),
+	"rollback-after-read-beside": withTx(func(ctx context.Context, tx *sql.Tx) any {
+		must(tx.Exec("SAVEPOINT own"))
+		value(ctx, db, "SELECT n FROM counter")
+		must(tx.Exec(sell, "x"))
+		must(tx.Exec("ROLLBACK TO own"))
+		must(tx.Exec(sell, "a"))
+		return tx.Commit()
+	}),
 	"open-rows": func(ctx context.Context) any {
 		rows := must(db.QueryContext(ctx, "SELECT id::varchar(3), id::bytea, NULL::int FROM unnest('{a,b}'::text[]) id"))
 		defer rows.Close()
