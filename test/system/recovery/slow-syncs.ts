@@ -10,17 +10,16 @@ const INDEX_HEADER_BYTES = 48;
 /** By log. A close would drop SQLite's locks. */
 const indexes = new Map<string, number>();
 
-function delayed(descriptor: number, done: (error: null) => void): void {
+async function delayed(descriptor: number, done: (error: null) => void): Promise<void> {
   const log = fs.readlinkSync(`/proc/self/fd/${descriptor}`);
   const index = indexes.get(log) ?? fs.openSync(log.replace(/wal$/, "shm"), "r");
   indexes.set(log, index);
   const header = Buffer.alloc(INDEX_HEADER_BYTES);
   fs.readSync(index, header, 0, header.length, 0);
-  void sleep(Math.random() * MOST_DELAY_MS).then(() => {
-    fs.writeFileSync(`${log}.next`, header);
-    fs.renameSync(`${log}.next`, `${log}.synced`);
-    return done(null);
-  });
+  await sleep(Math.random() * MOST_DELAY_MS);
+  fs.writeFileSync(`${log}.next`, header);
+  fs.renameSync(`${log}.next`, `${log}.synced`);
+  done(null);
 }
 
 Object.assign(fs, { fdatasync: delayed });
