@@ -35,6 +35,7 @@ import { type FullRow, type RowKey, rowKeyText, type Rows } from "../rows/rows.t
 import { type ForeignKey, isRowKeyIndex, type Schema, type Table } from "../statements/schema.ts";
 import type { Statement } from "../statements/statement.ts";
 import { quoteName } from "../../../sql/tokens.ts";
+import { TextCache } from "../../../sql/text-cache.ts";
 import type { WorkConnection } from "./connection.ts";
 
 type Prepared = ReturnType<Rows["prepare"]>;
@@ -52,15 +53,13 @@ interface PlannedStep {
   readonly known: Ready;
 }
 
-const TEXTS_KEPT = 512;
-
 /** Plans by text, for one schema version. */
 export class Planner {
   private readonly work: WorkConnection;
   readonly rows: Rows;
   readonly schema: Schema;
   /** By text; null: the statement has to be tried out. */
-  private readonly known = new Map<string, Ready | null>();
+  private readonly known = new TextCache<Ready | null>();
 
   /** @param rows of the journal's connection: committed data, inside a read transaction that `work`'s schema holds in */
   constructor(work: WorkConnection, rows: Rows) {
@@ -112,11 +111,7 @@ export class Planner {
   /** @throws Refusal, or SQLite's error */
   find(operation: SqlOperation): Ready | null {
     const known = this.known.get(operation.statement);
-    if (known !== undefined) return known;
-    if (this.known.size >= TEXTS_KEPT) this.known.clear();
-    const made = this.make(operation);
-    this.known.set(operation.statement, made);
-    return made;
+    return known === undefined ? this.known.add(operation.statement, this.make(operation)) : known;
   }
 
   private make(operation: SqlOperation): Ready | null {

@@ -6,6 +6,7 @@ import { valueKeyText, keysOf } from "./keys.ts";
 import { containsTokens, type Schema, type Table } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
+import { TextCache } from "../../../sql/text-cache.ts";
 
 /** The rowid, or the primary key's columns of a WITHOUT ROWID table. */
 export type RowKey = readonly SqlValue[];
@@ -44,7 +45,6 @@ export const HIDING_MARK = "nemcon_triggers_hidden";
 /** An AUTOINCREMENT mark as SQLite reads it. An application that sets one may have stored a real number or a text. */
 const MARK = "coalesce(CAST(seq AS INTEGER), 0)";
 
-const STATEMENTS_KEPT = 512;
 /** So many rows are written by one statement: that costs half as much as one by one. */
 const BATCHES = [8, 32, 64, 128] as const;
 const MANY_ROWS = 32;
@@ -105,7 +105,7 @@ function aborting(table: Table): string {
 
 export class Rows {
   private readonly db: Database.Database;
-  private readonly statements = new Map<string, Statement>();
+  private readonly statements = new TextCache<Statement>();
   private readonly tables = new Map<Table, TableStatements>();
 
   readonly isBare: boolean;
@@ -132,11 +132,7 @@ export class Rows {
     if (known !== undefined) return known;
     const statement = this.db.prepare<unknown[], SqlValue[]>(sql).safeIntegers(true);
     if (statement.reader) statement.raw(true);
-    // The oldest goes first: users' texts come in any number.
-    const [oldest] = this.statements.keys();
-    if (this.statements.size >= STATEMENTS_KEPT && oldest !== undefined) this.statements.delete(oldest);
-    this.statements.set(sql, statement);
-    return statement;
+    return this.statements.add(sql, statement);
   }
 
   /** @returns null where there is no such row

@@ -14,6 +14,7 @@ import { checkPragmas, checkSettings, type Recursion, recursionOf, type SqliteSe
 import { pragmasIn } from "../../../../runtime/values/index.ts";
 import { isSymbol, isWord, nameOf, namesIn, ROWID_NAMES, type Token, tokensOf } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
+import { TextCache } from "../../../sql/text-cache.ts";
 
 export interface Analysis {
   /** Tables that the statement reads through cursors of their own. */
@@ -59,16 +60,14 @@ export interface AnalystOptions extends SqliteSettings {
   readonly onReach?: (tables: ReadonlySet<string>) => void;
 }
 
-const TEXTS_KEPT = 512;
-
 export class Analyst {
   private readonly plain: Database.Database;
   private readonly enforcing: Database.Database;
   private readonly schema: Schema;
   private readonly options: AnalystOptions;
-  private readonly known = new Map<string, Analysis>();
-  private readonly parsed = new Map<string, Statement>();
-  private readonly patterns = new Map<Statement, Pattern | null>();
+  private readonly known = new TextCache<Analysis>();
+  private readonly parsed = new TextCache<Statement>();
+  private readonly patterns = new WeakMap<Statement, Pattern | null>();
 
   /**
    * @param plain a connection with foreign_keys off: its programs hold what the statement and triggers say, no key checks
@@ -83,15 +82,7 @@ export class Analyst {
 
   /** @throws Refusal */
   parse(sql: string): Statement {
-    const known = this.parsed.get(sql);
-    if (known !== undefined) return known;
-    const statement = parseStatement(sql);
-    if (this.parsed.size > TEXTS_KEPT) {
-      this.parsed.clear();
-      this.patterns.clear();
-    }
-    this.parsed.set(sql, statement);
-    return statement;
+    return this.parsed.get(sql) ?? this.parsed.add(sql, parseStatement(sql));
   }
 
   /** The row that a statement of `parse` names by key; null where the text names none. */
@@ -109,9 +100,7 @@ export class Analyst {
     if (known !== undefined) return known;
     const analysis = this.analyseAnew(sql, statement);
     this.options.onReach?.(analysis.reached);
-    if (this.known.size > TEXTS_KEPT) this.known.clear();
-    this.known.set(sql, analysis);
-    return analysis;
+    return this.known.add(sql, analysis);
   }
 
   private analyseAnew(sql: string, statement: Statement): Analysis {
