@@ -4,27 +4,32 @@
 
 declare(strict_types=1);
 
+namespace Shop;
+
 use Illuminate\Contracts\Debug\ExceptionHandler;
 use Illuminate\Foundation\Bootstrap\{BootProviders, HandleExceptions};
 use Illuminate\Http\Request;
 use Illuminate\Support\Facades\{DB, Facade, Http, Route};
 use Nemcon\Laravel\Nemcon;
+use PDO;
+use RuntimeException;
+use Throwable;
 
 error_reporting(E_ALL & ~E_DEPRECATED);
 require getenv('LARAVEL_AUTOLOAD') ?: 'Illuminate/autoload.php';
-class_exists(GuzzleHttp\Client::class) || require 'GuzzleHttp/autoload.php';
+class_exists(\GuzzleHttp\Client::class) || require 'GuzzleHttp/autoload.php';
 spl_autoload_register(function (string $class): void {
     if (preg_match('/^Nemcon\\\\Laravel\\\\(.+)/', $class, $found)) {
         require dirname(__DIR__, 4) . '/php/src/' . strtr($found[1], '\\', '/') . '.php';
     }
 });
 
-final class Kernel extends Illuminate\Foundation\Http\Kernel
+final class Kernel extends \Illuminate\Foundation\Http\Kernel
 {
     protected $bootstrappers = [HandleExceptions::class, BootProviders::class];
 }
 
-final class Errors extends Illuminate\Foundation\Exceptions\Handler
+final class Errors extends \Illuminate\Foundation\Exceptions\Handler
 {
     public function render($request, Throwable $error)
     {
@@ -55,9 +60,9 @@ function order(Request $request): void
 $folder = getcwd() . '/laravel-' . getenv('PORT');
 is_dir("$folder/storage/framework/cache") || mkdir("$folder/storage/framework/cache", recursive: true);
 
-$app = new Illuminate\Foundation\Application($folder);
+$app = new \Illuminate\Foundation\Application($folder);
 $app['env'] = 'production';
-$app->instance('config', new Illuminate\Config\Repository([
+$app->instance('config', new \Illuminate\Config\Repository([
     'database' => [
         'default' => 'shop',
         'connections' => ['shop' => ['url' => getenv('DATABASE'), 'options' => [PDO::ATTR_PERSISTENT => true]]],
@@ -68,7 +73,7 @@ $app->instance('config', new Illuminate\Config\Repository([
     'view' => ['paths' => [], 'compiled' => $folder],
 ]));
 $app->instance('request', $request = Request::capture());
-$app->singleton(Illuminate\Contracts\Http\Kernel::class, Kernel::class);
+$app->singleton(\Illuminate\Contracts\Http\Kernel::class, Kernel::class);
 $app->singleton(ExceptionHandler::class, Errors::class);
 Facade::setFacadeApplication($app);
 foreach (['Database', 'Filesystem', 'View', 'Cache', 'Bus', 'Queue', 'Mail'] as $name) {
@@ -83,5 +88,5 @@ Route::post('/orders', fn (Request $request) => getenv('WAY') === 'code'
     ? Nemcon::transact(fn () => order($request), key: $request->query('key'))
     : order($request));
 
-$kernel = $app->make(Illuminate\Contracts\Http\Kernel::class);
+$kernel = $app->make(\Illuminate\Contracts\Http\Kernel::class);
 $kernel->terminate($request, $kernel->handle($request)->send());
