@@ -85,6 +85,7 @@ export const spring: Stack = {
       );
       const settings = flagsOf({
         ...commonSettings(stage),
+        "java.net.preferIPv4Stack": "true",
         "logging.config": logging,
         "server.port": ofConsole,
         "seata.server.service-port": port,
@@ -92,8 +93,9 @@ export const spring: Stack = {
         // By default Seata answers before its decision is on the disk.
         "seata.store.file.flush-disk-mode": "sync",
       });
-      const path = ["--add-opens=java.base/java.lang=ALL-UNNAMED", "-cp", await libraries(stage, "seata-server")];
-      const main = ["io.seata.server.ServerApplication", "--port", String(port)];
+      const opened = ["lang", "net"].map((name) => `--add-opens=java.base/java.${name}=ALL-UNNAMED`);
+      const path = [...opened, "-cp", await libraries(stage, "seata-server")];
+      const main = [stackFile("spring", "seata-server/OnLoopback.java"), "--port", String(port)];
       return stage.processes.program("seata", [...JAVA, ...settings, ...path, ...main], [port]);
     },
   },
