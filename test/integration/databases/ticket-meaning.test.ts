@@ -262,7 +262,7 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       await followAdvice("can take effect twice");
       expect(await calls([create(1), pay(1)])).toContain("name each by a unique key");
       for (const version of [3, 4, 5, 6, 7]) {
-        const helpers = ["join_checked", "refuse_unseen_reads"];
+        const helpers = ["join_checked", "refuse_unseen_reads", "unseen_tables"];
         await restartWith(version, ...helpers.map((name) => `ALTER FUNCTION nemcon.${name} OWNER TO app`));
         expect([await calls([create(1), pay(1)]), await joinsAfterRollback()]).toEqual([
           expect.stringContaining(UNSEEN),

@@ -28,7 +28,7 @@ withPostgres("each way of TPC-C keeps its data consistent", async () => {
   const { figures } = await smoke("--tpcc", "--only", "functions,statements");
   expect(figures).toMatchObject([
     { name: "tpcc-statements", target: 1.1 },
-    { name: "tpcc-functions", target: 0.25 },
+    { name: "tpcc-functions", target: 0.27 },
   ]);
 });
 
