@@ -13,7 +13,7 @@ SCHEMA = f"""({IDENTITY}),
   EXISTS (SELECT FROM pg_constraint WHERE condeferrable AND connamespace <> 'nemcon'::regnamespace),
   (SELECT string_agg(DISTINCT connamespace::regnamespace || '.' || quote_ident(conname), ', ') FROM pg_constraint
     WHERE condeferrable AND NOT condeferred AND has_schema_privilege(connamespace, 'USAGE')
-      AND NOT pg_is_other_temp_schema(connamespace)),
+      AND NOT pg_is_other_temp_schema(connamespace) AND connamespace <> 'nemcon'::regnamespace),
   (SELECT string_agg(code, ';') FROM pg_proc, coalesce(nullif(prosrc, ''), pg_get_functiondef(oid)) code
     WHERE oid >= 16384 AND pronamespace <> 'nemcon'::regnamespace
       AND code ~* 'set_config|advisory_lock|set[[:space:]]'),
