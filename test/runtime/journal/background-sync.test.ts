@@ -76,3 +76,12 @@ test("a journal that may lack votes, or shares its file with users' tables, forc
     expect([later, database.pragma("synchronous", { simple: true })]).toEqual([undefined, 2]);
   }
 });
+
+test("SQLite leaves the fsync of a commit out, and a close after the last fsync needs none", () => {
+  const { open, journal } = inBackground();
+  write(open, 1);
+  held.shift()!();
+  const mode: unknown = journal.database.pragma("synchronous", { simple: true });
+  journal.close();
+  expect([mode, atClose.syncs]).toEqual([1, 0]);
+});
