@@ -12,9 +12,14 @@ from stacks import Alchemy, admin, sell, sold
 
 @pytest.fixture
 def nothing_deferrable() -> Iterator[None]:
-    admin.execute("ALTER TABLE sale_line SET SCHEMA nemcon; CREATE TABLE sale_line ()")
+    """The constraints come back as new ones, as a migration adds them, so each pool notices them at once."""
+    named = "SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'sale_line'::regclass"
+    constraints = admin.execute(named).fetchall()
+    for name, _ in constraints:
+        admin.execute(f"ALTER TABLE sale_line DROP CONSTRAINT {name}")
     yield
-    admin.execute("DROP TABLE sale_line; ALTER TABLE nemcon.sale_line SET SCHEMA public")
+    for name, definition in constraints:
+        admin.execute(f"ALTER TABLE sale_line ADD CONSTRAINT {name} {definition}")
 
 
 @pytest.mark.usefixtures("nothing_deferrable")
