@@ -11,6 +11,9 @@ import type { ServerDump } from "./server-dump.ts";
 
 export const fixturesFolder = fileURLToPath(new URL("fixtures/", import.meta.url));
 
+/** The name of a smaller fixture beside those of the releases (make-lacking-votes.ts). */
+export const LACKING_VOTES = "../lacking-votes";
+
 export interface FixtureTransaction {
   readonly id: string;
   readonly protocol: string;
