@@ -12,17 +12,17 @@ import { journalFile } from "../runtime/journal/index.ts";
 import { dependsOnApplicationThread } from "../runtime/process/index.ts";
 import { databaseKindOf, type BranchWork } from "../runtime/values/index.ts";
 import { askDecision, decisionIn } from "./decisions.ts";
+import { findLackingVotes } from "./lacking-votes.ts";
 import type { DefinedOperations } from "./operations/defined-operations.ts";
 import type { Messaging } from "./messaging/messaging.ts";
 import type { ReadOptions } from "./reads.ts";
-import { newBranch, packBranch } from "./resources/external/branch.ts";
 import { EarlierBranches, type Orphan } from "./resources/external/earlier-branches.ts";
 import { readInheritance } from "./resources/external/inheritance.ts";
 import { JournalTables } from "./resources/external/journal-tables.ts";
 import { confirmedCommitsIn, expectedIdsIn, logLostCommits } from "./resources/external/lost-commits.ts";
 import { WithOwnTables } from "./resources/external/own-tables.ts";
 import { transactionOf } from "./resources/external/parts.ts";
-import { ExternalResource, PLAIN_REDO, type BranchFailure } from "./resources/external/resource.ts";
+import { ExternalResource, type BranchFailure } from "./resources/external/resource.ts";
 import { WithTickets } from "./resources/external/tickets.ts";
 import { SqlDatabase } from "./resources/sql-common/database.ts";
 import type { SqlServer, SqlServerOptions } from "./resources/sql-common/server.ts";
@@ -38,7 +38,6 @@ import {
   StatementWatch,
   type SqliteResource,
 } from "./resources/sqlite/index.ts";
-import { UnforcedVotes } from "./unforced-votes.ts";
 
 export interface OpenResource {
   readonly resource: Resource &
@@ -59,8 +58,8 @@ export interface OpenResource {
   readonly wasCommitted?: ExternalResource["wasCommitted"];
   /** Absent: the database commits with the journal. */
   readonly orphans?: () => readonly Orphan[];
-  /** Absent: the database is no SQL server. */
-  readonly votes?: UnforcedVotes | undefined;
+  /** Has to end before the journal is replayed. Absent: the journal lacks no votes. */
+  readonly findLackingVotes?: () => Promise<void>;
 }
 
 interface OpenOptions {
@@ -200,10 +199,8 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
   let askedSinceMs: number | null = null;
   /** Since when the database has not answered; null: it does. */
   let downSinceMs: number | null = null;
-  const votes = database instanceof SqlDatabase ? unforcedVotes(host) : undefined;
   const external = closing(
     new ExternalResource({
-      votes,
       database: store === null ? database : closing(new WithTickets({ database, store, scheduler })),
       scheduler,
       onOutsideWrite: hooks.onOutsideWrite,
@@ -239,22 +236,17 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
     server: database instanceof SqlDatabase ? database : null,
     orphans: () => earlier.orphans,
     wasCommitted: (transaction) => external.wasCommitted(transaction),
-    votes,
+    ...(database instanceof SqlDatabase &&
+      host.journal.mayLackVotes && {
+        findLackingVotes: () =>
+          findLackingVotes({
+            node: host.node,
+            journal: host.journal,
+            database,
+            onWait: (message) => log.error(message),
+          }),
+      }),
   };
-}
-
-function unforcedVotes({ journal }: NodeHost): UnforcedVotes {
-  return new UnforcedVotes({
-    flag: {
-      get isSet() {
-        return journal.mayLackVotes;
-      },
-      set: (isSet) => journal.setMayLackVotes(isSet),
-    },
-    // The append of a vote also shows that no other replica has taken over (protocols §A.19-4).
-    isAllowed: journal.later === undefined,
-    redo: packBranch({ ...newBranch({ transaction: "", began: 0 }), phase: "voted" }, PLAIN_REDO),
-  });
 }
 
 function externalDatabase(

@@ -22,14 +22,11 @@ import {
   type Retirement,
   type Scheduler,
 } from "../runtime/engine/index.ts";
-import type { UnforcedVotes } from "./unforced-votes.ts";
 import { UnsentRefusals } from "./unsent-refusals.ts";
 
 export interface ParticipantOptions extends EngineHostOptions {
   readonly lockWaitMs: number;
   readonly resource: Resource;
-  /** Absent: the resource lists no branches, and every vote is forced. */
-  readonly votes?: UnforcedVotes | undefined;
 }
 
 /** A branch that is open here. */
@@ -61,14 +58,13 @@ export const UNLINKED_MS = 3_000;
 export class Participant extends EngineHost {
   private readonly scheduler: Scheduler;
   private readonly refusals: UnsentRefusals;
-  readonly votes: UnforcedVotes | undefined;
   /** While draining, new branches are dropped. Messages that arrived earlier may still prepare one. */
   private readonly draining: Drain;
   /** For each coordinator without a link, the timer that aborts its unprepared branches. */
   private readonly unlinked = new Map<NodeId, { cancel(): void }>();
 
   constructor(options: ParticipantOptions) {
-    const { lockWaitMs, resource, scheduler, votes } = options;
+    const { lockWaitMs, resource, scheduler } = options;
     const refusals: UnsentRefusals = new UnsentRefusals(options.network, (node) => this.up.has(node));
     super(
       { ...options, network: refusals },
@@ -76,12 +72,9 @@ export class Participant extends EngineHost {
         machines: (protocol) => protocols[protocol].participant,
         resource,
         lockWaitMs,
-        scan: () => votes?.scan ?? null,
       },
     );
     this.refusals = refusals;
-    this.votes = votes;
-    votes?.attach(this.engine);
     this.scheduler = scheduler;
     this.draining = new Drain(scheduler, () => this.prepared > 0 || this.engine.queuedCount > 0);
   }
@@ -121,7 +114,6 @@ export class Participant extends EngineHost {
     this.draining.close();
     for (const end of this.unlinked.values()) end.cancel();
     super.close();
-    this.votes?.close();
   }
 
   override onUp(node: NodeId): void {
@@ -153,7 +145,6 @@ export class Participant extends EngineHost {
    * replaced.
    */
   onBranchesRequest(from: NodeId, request: BranchesRequest): BranchesReport {
-    if (this.votes?.areMissing === true) return { isOpen: true, committed: [], isLast: false, participants: [] };
     return reportBranches(this.engine, from, request);
   }
 

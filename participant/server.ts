@@ -219,7 +219,6 @@ function prepareOwnNode(
         },
         network: host.network({}),
         resource,
-        votes: opened.votes,
       }),
     );
     // Another replica ends them at once.
@@ -253,7 +252,7 @@ function createHandlers(
   },
 ): Omit<ParticipantParts, "core" | "accepts" | "dials"> {
   const { node, log } = host;
-  const { resource, queries, external, outage, server, wasCommitted = () => false, orphans } = opened;
+  const { resource, queries, external, outage, server, wasCommitted = () => false, orphans, findLackingVotes } = opened;
   const outbox = openOutbox(host, config, opened, defined);
   const { rows, resultBytes: bytes } = config.limits;
   const names = [node, config.node];
@@ -290,7 +289,6 @@ function createHandlers(
     addressOf: (peer) => linked(peer)?.address ?? "",
     past: () => host.journal.entries(),
     hasDroppedRows: () => host.journal.size.firstSequence > 1,
-    lacksVotes: () => participant.votes?.areMissing === true,
     locks: (transaction) => resource.locks(transaction),
     isConvoy: (transaction) => resource.isConvoy?.(transaction) === true,
     wasCommitted,
@@ -328,7 +326,11 @@ function createHandlers(
       hasDatabase: () => outage() === null,
       lackedGeneration: () => server?.lackedGeneration ?? null,
     },
-    open: (replayed) => participant.open(replayed),
+    open: async (replayed) => {
+      if (findLackingVotes === undefined) return participant.open(replayed);
+      await findLackingVotes();
+      participant.open(host.journal.rows());
+    },
     onControl: (from, item) => {
       // A relayed call runs under the name of any caller.
       if (participant.engine.cluster.peer(from)?.role !== "coordinator") return;

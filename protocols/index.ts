@@ -21,4 +21,4 @@ export {
   SPARE_DETAIL,
 } from "./stored-texts.ts";
 export { promiseAfter, type ConvoyPromise } from "./paxos-commit/convoy.ts";
-export { mayLackVote } from "./two-phase/unscanned-branch.ts";
+export { recordsOfFound } from "./two-phase/found-branch.ts";

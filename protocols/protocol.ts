@@ -25,11 +25,6 @@ interface ProtocolTraits {
   readonly readOnlyVotes: boolean;
   /** Whether a branch may prepare without a PREPARE and so begin the commit (§A.7-4). */
   readonly unsolicitedVotes: boolean;
-  /**
-   * Whether a branch that its database lists may vote without a forced record (§A.20). After a crash such a branch runs
-   * under `FOUND_BRANCH_PROTOCOL`, so the coordinator must presume abort.
-   */
-  readonly unforcedVotes: boolean;
   /** Whether a transaction may include one database that can't prepare (§A.16). */
   readonly lastResource: boolean;
   /** Whether participants refuse the protocol unless their redo is in their own journal, as SQLite's is (§A.2 b). */

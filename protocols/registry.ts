@@ -24,9 +24,6 @@ export type ProtocolName = keyof typeof entries;
 
 export const protocols: Readonly<Record<ProtocolName, RegisteredProtocol>> = entries;
 
-/** The protocol of a branch that only its database lists, so that no record names its protocol (protocols §A.20-4). */
-export const FOUND_BRANCH_PROTOCOL: ProtocolName = "2pc";
-
 /** Whether messages of one protocol can reach a transaction of the other: both have acceptors, or neither has. */
 export function areAlike(one: ProtocolName, other: ProtocolName): boolean {
   return one === other || (protocols[one].acceptor === null) === (protocols[other].acceptor === null);

@@ -16,7 +16,6 @@ export function withoutState(input: Exclude<Input, { readonly kind: "message" }>
     case "start":
     case "suspicion":
     case "closed":
-    case "scanned":
       return { state: null, ignored: "nothing-to-do" };
     default:
       return unreachable(input);

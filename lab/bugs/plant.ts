@@ -13,7 +13,6 @@ import { tableBugs } from "./tables.ts";
 import { threePhaseBugs } from "./three-phase.ts";
 import { convoyBugs } from "./convoys.ts";
 import { ticketBugs } from "./tickets.ts";
-import { unforcedVoteBugs } from "./unforced-votes.ts";
 import { twoPhaseBugs } from "./two-phase.ts";
 import { withinBudgets, type Budgets } from "../explore/machines/budgets.ts";
 import type { Model } from "../explore/machines/model.ts";
@@ -28,7 +27,6 @@ export const bugs: readonly Bug[] = [
   ...ticketBugs,
   ...overlapBugs,
   ...convoyBugs,
-  ...unforcedVoteBugs,
 ];
 
 /** @throws NemconError USAGE where no bug has this name */

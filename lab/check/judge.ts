@@ -3,7 +3,7 @@
  * says what messages mean, and records and outcomes have the same names in all protocols.
  */
 
-import { protocolNamed, parseTransactionId } from "../../protocols/index.ts";
+import { parseTransactionId } from "../../protocols/index.ts";
 import type { EventDetails, EventHeader, TraceEvent } from "../../trace/index.ts";
 import { Ballots } from "./ballots.ts";
 import { noFacts, type Abstract, type Facts } from "./facts.ts";
@@ -33,8 +33,6 @@ interface NodeFacts {
    * crash may undo them.
    */
   readonly aborts: Facts[];
-  /** Transactions in which its only vote is a refusal after a restart, which may leave no record (protocols §A.20-3). */
-  readonly refusals: Set<Facts>;
 }
 
 /** @param events in the order of `mergeTraces` */
@@ -94,8 +92,7 @@ class TraceJudge {
     const before = this.nodes.get(node);
     if (before !== undefined && sequence > before.sequence) this.durable(before, sequence);
     for (const facts of before?.aborts ?? []) this.takeBack(facts, node);
-    for (const { states, votes } of before?.refusals ?? []) if (!states.has(node)) votes.delete(node);
-    this.nodes.set(node, { role, sequence, volatile: [], aborts: [], refusals: new Set() });
+    this.nodes.set(node, { role, sequence, volatile: [], aborts: [] });
   }
 
   private send(event: Of<"send">): void {
@@ -126,7 +123,6 @@ class TraceJudge {
         facts.alone = facts.members.length === 0;
         return;
       case "vote":
-        this.noteRefusal(facts, event);
         return this.votes(facts, event, meaning.vote);
       case "decision":
         // This node was told abort by presumption but needs no decision: it voted read-only, or it has committed
@@ -238,15 +234,6 @@ class TraceJudge {
     if (wrong !== null) this.violated("chosen", event, wrong);
   }
 
-  private noteRefusal(facts: Facts, event: Of<"send">): void {
-    const { node, incarnation, protocol, message } = event;
-    const { refusals } = this.nodeOf(event);
-    const isRefusal =
-      protocolNamed(protocol)?.unforcedVotes === true && incarnation > 1 && message["reason"] === "RESOURCE_FAILED";
-    if (!isRefusal || facts.states.has(node)) refusals.delete(facts);
-    else if (!facts.votes.has(node)) refusals.add(facts);
-  }
-
   private votes(facts: Facts, event: Of<"send">, vote: TracedVote): void {
     const { node } = event;
     const first = facts.votes.get(node);
@@ -343,8 +330,7 @@ class TraceJudge {
 
   private nodeOf({ node }: EventHeader): NodeFacts {
     let facts = this.nodes.get(node);
-    if (facts === undefined)
-      this.nodes.set(node, (facts = { role: "", sequence: 0, volatile: [], aborts: [], refusals: new Set() }));
+    if (facts === undefined) this.nodes.set(node, (facts = { role: "", sequence: 0, volatile: [], aborts: [] }));
     return facts;
   }
 

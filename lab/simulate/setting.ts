@@ -17,7 +17,6 @@ import type { Coordinator } from "../../coordinator/coordinator.ts";
 import type { Deliveries } from "../../participant/messaging/deliveries.ts";
 import type { isInStream } from "../../relay/marks.ts";
 import type { DiskImage } from "./world/disk.ts";
-import type { UnforcedVotes } from "../../participant/unforced-votes.ts";
 import type { TraceEvent } from "../../trace/index.ts";
 import type { Receiver } from "./world/network.ts";
 import type { Probe } from "./world/probe.ts";
@@ -51,8 +50,6 @@ export interface PlantedInPorts {
   readonly changeKeys?: (keys: Coordinator["interactiveCalls"]["keys"]) => void;
   /** Changes each coordinator that starts, in the workload "convoys". */
   readonly changeCoordinator?: (coordinator: Coordinator) => void;
-  /** Changes how each participant that starts finds the votes that its journal lacks. */
-  readonly changeVotes?: (votes: UnforcedVotes) => void;
   /** Changes the branches of a request with a key, knowing to whom its coordinator has a link. */
   readonly keyedBranches?: <B extends { readonly participant: NodeId; readonly work: () => Uint8Array }>(
     branches: readonly B[],

@@ -96,7 +96,6 @@ function machine(fast: boolean): Machine<State, AcceptorRecord> {
       case "resource":
         return { state, ignored: "late-resource-result" };
       case "start":
-      case "scanned":
         return { state, ignored: "nothing-to-do" };
       default:
         return unreachable(input);

@@ -88,7 +88,6 @@ function machine(fast: boolean): Machine<State, CoordinatorRecord> {
       case "resource":
         return { state, ignored: "late-resource-result" };
       case "closed":
-      case "scanned":
         return { state, ignored: "nothing-to-do" };
       default:
         return unreachable(input);
@@ -329,7 +328,6 @@ function machine(fast: boolean): Machine<State, CoordinatorRecord> {
         return { state: null, ignored: "late-timeout" };
       case "suspicion":
       case "closed":
-      case "scanned":
         return { state: null, ignored: "nothing-to-do" };
       case "resource":
         return { state: null, ignored: "late-resource-result" };

@@ -14,7 +14,6 @@ export const paxosCommit: Protocol = {
   oneShot: true,
   readOnlyVotes: false,
   unsolicitedVotes: true,
-  unforcedVotes: false,
   lastResource: false,
   needsSharedLog: false,
   acknowledgesCommits: true,

@@ -29,7 +29,6 @@ export function stepWithoutState(env: Env, absence: NoStateReason, input: Input)
       return { state: null, ignored: "late-timeout" };
     case "suspicion":
     case "closed":
-    case "scanned":
       return { state: null, ignored: "nothing-to-do" };
     case "resource":
       return { state: null, ignored: "late-resource-result" };

@@ -92,7 +92,6 @@ function step(env: Env, rules: Rules, state: State, input: Input): CoordinatorSt
     case "resource":
       return { state, ignored: "late-resource-result" };
     case "closed":
-    case "scanned":
       return { state, ignored: "nothing-to-do" };
     default:
       return unreachable(input);
@@ -157,7 +156,7 @@ function requests(
 
 function onMessage(env: Env, rules: Rules, state: State, from: NodeId, body: Message): CoordinatorStep {
   if (body.kind === "vote") return onVote(env, rules, state, from, body);
-  // Of a branch that was found in its database, and does not know its protocol. It never votes yes (§A.20-4).
+  // Of a found branch, which does not know its protocol. It never votes yes (§A.20-4).
   if (body.kind === "inquire") return { state, ignored: "decision-pending" };
   switch (state.phase) {
     case "init":

@@ -15,7 +15,6 @@ export const threePhase: Protocol = {
   oneShot: false,
   readOnlyVotes: false,
   unsolicitedVotes: true,
-  unforcedVotes: false,
   lastResource: false,
   needsSharedLog: false,
   acknowledgesCommits: true,

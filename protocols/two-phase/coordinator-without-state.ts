@@ -27,7 +27,6 @@ export function stepWithoutState(rules: Presumption, absence: NoStateReason, inp
       return { state: null, ignored: "late-timeout" };
     case "suspicion":
     case "closed":
-    case "scanned":
       return { state: null, ignored: "nothing-to-do" };
     case "resource":
       return { state: null, ignored: "late-resource-result" };

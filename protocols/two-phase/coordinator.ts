@@ -95,7 +95,6 @@ function stepBy(rules: Presumption, env: Env, state: State, input: Input): Coord
     case "resource":
       return { state, ignored: "late-resource-result" };
     case "closed":
-    case "scanned":
       return { state, ignored: "nothing-to-do" };
     default:
       return unreachable(input);

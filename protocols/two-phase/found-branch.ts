@@ -1,6 +1,7 @@
 /**
- * A branch that its database lists and the journal lacks (protocols §A.20). It may have voted yes, so it is in doubt. It
- * may also have been cut off before its vote, with keys or messages that are lost, so it never votes yes again.
+ * A branch whose record does not say whether it has voted (protocols §A.20): the record was forced ahead of the vote, or
+ * a migration has made it from the database's list. It may have voted yes, so it is in doubt. It may also have been cut
+ * off before its vote, with keys or messages that are lost, so it never votes yes again.
  */
 
 import type { Env } from "../machine.ts";

@@ -5,21 +5,18 @@ import { coordinatorBy } from "./coordinator.ts";
 import { costsBy } from "./costs.ts";
 import { participantBy } from "./participant.ts";
 import type { Presumption } from "./presumption.ts";
-import { withUnforcedVotes } from "./unscanned-branch.ts";
 
 export { participantBy };
 export { presumedAbort, presumedCommit, presumedNothing } from "./presumption.ts";
 
 export function twoPhaseBy(presumption: Presumption): Protocol {
-  const participant = participantBy(presumption);
   return {
     coordinator: coordinatorBy(presumption),
-    participant: presumption.forcesListed ? participant : withUnforcedVotes(participant),
+    participant: participantBy(presumption),
     acceptor: null,
     oneShot: presumption.oneShot,
     readOnlyVotes: true,
     unsolicitedVotes: presumption.unsolicited,
-    unforcedVotes: !presumption.forcesListed,
     lastResource: !presumption.needsSharedLog,
     needsSharedLog: presumption.needsSharedLog,
     acknowledgesCommits: presumption.acknowledged.commit,

@@ -41,8 +41,6 @@ export interface Presumption {
    * lost could be told to commit (§A.2 b, §A.11-m7).
    */
   readonly needsSharedLog: boolean;
-  /** Whether the prepare record is forced also for a branch that its database lists (§A.20). */
-  readonly forcesListed: boolean;
 }
 
 export const presumedNothing: Presumption = {
@@ -56,7 +54,6 @@ export const presumedNothing: Presumption = {
   oneShot: false,
   unsolicited: true,
   needsSharedLog: false,
-  forcesListed: true,
 };
 
 export const presumedAbort: Presumption = {
@@ -69,7 +66,6 @@ export const presumedAbort: Presumption = {
   oneShot: true,
   unsolicited: true,
   needsSharedLog: false,
-  forcesListed: false,
 };
 
 /** Safe only where the prepare record and the redo share one log (§A.2 b). */
@@ -83,5 +79,4 @@ export const presumedCommit: Presumption = {
   oneShot: false,
   unsolicited: false,
   needsSharedLog: true,
-  forcesListed: true,
 };

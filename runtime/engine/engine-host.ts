@@ -6,7 +6,6 @@
 import {
   ownerOf,
   endOfIds,
-  type Env,
   type NodeId,
   type ProtocolName,
   type Times,
@@ -40,7 +39,6 @@ export interface EngineHostRole {
   readonly resource: Resource | null;
   /** How long a resource request may wait for locks, in milliseconds; 0: not at all. */
   readonly lockWaitMs: number;
-  readonly scan?: Env["scan"];
 }
 
 const FLUSH_MS = 100;
@@ -51,7 +49,7 @@ export class EngineHost {
   protected readonly up = new Set<NodeId>();
   private readonly mostPeers: number;
 
-  constructor(options: EngineHostOptions, { scan, ...role }: EngineHostRole) {
+  constructor(options: EngineHostOptions, role: EngineHostRole) {
     const { node, incarnation, times, limits, clock, scheduler, random, journal, network, observer, retention } =
       options;
     this.mostPeers = limits.peers;
@@ -63,7 +61,6 @@ export class EngineHost {
         coordinators: () => namesOf(this.engine.cluster, "coordinator"),
         group: () => null,
         isLinked: (peer) => this.up.has(peer),
-        scan,
       },
       ...role,
       identity: otherIdKnowledge,

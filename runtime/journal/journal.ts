@@ -234,17 +234,17 @@ export class SqliteJournal implements Journal {
     return this.parts.space.shortage;
   }
 
+  /** Whether an earlier release has left votes in the database alone (participant/lacking-votes.ts). */
   get mayLackVotes(): boolean {
     return this.meta.format === LACKING_FORMAT;
   }
 
-  /** Writes it with the entries that wait. Nothing changes on a full disk, or after a failed write. */
-  setMayLackVotes(mayLack: boolean): void {
-    if (this.state !== "open" || this.shortage !== null || mayLack === this.mayLackVotes) return;
-    this.meta = { ...this.meta, format: mayLack ? LACKING_FORMAT : JOURNAL_FORMAT };
+  /** Forces the records of those votes, and clears `mayLackVotes` in the same transaction. */
+  addLackingVotes(entries: readonly Entry[]): void {
+    this.meta = { ...this.meta, format: JOURNAL_FORMAT };
     this.transact(() => {
       this.metaWriter.write(this.meta);
-      return NOTHING;
+      return { entries, force: true };
     });
   }
 

@@ -21,7 +21,10 @@ import { damagedJournalError } from "./errors.ts";
  * has a format of its own (codec.ts).
  */
 export const JOURNAL_FORMAT = 1;
-/** The same tables, of a participant whose database may have votes that they lack (protocols §A.20). */
+/**
+ * The same tables, of a participant whose database may have votes that they lack. Only releases up to 0.24.0 wrote it, and
+ * participant/lacking-votes.ts migrates it. The next format is 3.
+ */
 export const LACKING_FORMAT = 2;
 
 export interface JournalIdentity {

@@ -229,7 +229,7 @@ function start(
       hooks,
       faults,
       replication,
-      // The search for missing votes relies on writes that are durable at once (participant/unforced-votes.ts).
+      // The write of participant/lacking-votes.ts has to be durable when it returns.
       syncsInBackground:
         options.syncsInBackground === true && own && faults.noSync !== true && meta.format !== LACKING_FORMAT,
       busyTries: BUSY_TRIES,

@@ -120,7 +120,7 @@ export interface NodeParts {
   onLinked?(peer: Peer, isUp: boolean): void;
   /** A peer has ended its link, since the store of its journal is away. */
   onAway?(peer: string, why: string): void;
-  open(replayed: OpenNode["replayed"]): void;
+  open(replayed: OpenNode["replayed"]): void | Promise<void>;
   /** What operators ask of it: over gRPC, or through a coordinator's link. */
   readonly operator: OperatorCalls;
   /** Beside `Console`. */
@@ -399,7 +399,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       claims,
       onContradiction,
     });
-    parts.open(replayed);
+    await parts.open(replayed);
     claims.begin(parts.core.engine.cluster.waitedFor());
     opening.replayDone();
     const labels = { node, role, cluster: config.cluster, version: software };

@@ -34,8 +34,6 @@ export interface AskedNode {
   readonly past: () => Iterable<Entry>;
   /** Whether rows of the journal were dropped, so that `past` does not reach back to its beginning. */
   readonly hasDroppedRows: () => boolean;
-  /** Whether it has yet to read its database for votes that its journal lacks. Default: false. */
-  readonly lacksVotes?: () => boolean;
   /** null: this node is not a coordinator. */
   readonly groups: Pick<OperatedGroups, "list"> | null;
 }
@@ -93,8 +91,7 @@ async function tell(asked: AskedNode, stream: Stream): Promise<void> {
 }
 
 /** Whether this node is waiting to learn if a transaction that is asked about has committed. */
-function isUndecided({ engine, groups, lacksVotes }: AskedNode, question: Question, server: NodeId): boolean {
-  if (lacksVotes?.() === true) return true;
+function isUndecided({ engine, groups }: AskedNode, question: Question, server: NodeId): boolean {
   // A restarted coordinator asks its participants how its last transactions ended (coordinator/ids/earlier-ids.ts).
   if (!question.isAboutCoordinator && groups?.list().some(({ unknown }) => unknown) === true) return true;
   return [...engine.liveIds()].some((id) => {

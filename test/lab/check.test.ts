@@ -150,7 +150,6 @@ describe("a run that keeps every rule", () => {
       "finds a prepare that was durable and not told of",
       [...asked, ...votes("P1"), "P2 writes prepare*", "P2 ends and starts", "P2 says yes to C", ...decided],
     ],
-    ["loses a refusal that has no record", [...asked, ...refusesAfterRestart, "P1 starts", ...votes("P1")]],
     [
       "refuses a late copy after a read-only vote",
       [...asked, "P1 says read-only to C", ...refusesAfterRestart, "P1 starts", ...votes("P2"), ...decided],
@@ -257,7 +256,8 @@ describe("a run that breaks", () => {
 
 describe("a crash does not take a refusal", () => {
   test.each([
-    ["under a protocol whose votes are forced", "2pc-presumed-nothing", []],
+    ["that has no record", "2pc", []],
+    ["under presumed nothing", "2pc-presumed-nothing", []],
     ["whose tombstone is durable", "2pc", ["P1 writes aborted*", "P1 is durable"]],
   ] as const)("%s", (_name, protocol, more) => {
     const events = play([...asked, ...refusesAfterRestart, ...more, "P1 starts", ...votes("P1")]);

@@ -72,7 +72,6 @@ const allowed: Readonly<Record<string, Row>> = {
     packages: any,
     entries: [
       "participant.ts",
-      "unforced-votes.ts",
       "test-databases.ts",
       // The command needs more of these than the package exports.
       "{server,database-probes,connection-budget,reset,restore}.ts",

@@ -247,13 +247,12 @@ function resourceArea(folder: string, nearest: Readonly<Record<string, readonly 
 export const areas: Readonly<Record<string, Area>> = {
   protocols: {
     sources: ["protocols"],
-    tests: ["test/protocols", "test/participant/unforced-votes.test.ts", "test/coordinator/convoys", ...machines],
+    tests: ["test/protocols", "test/coordinator/convoys", ...machines],
   },
   engine: {
-    sources: ["runtime/engine", "participant/participant.ts", "participant/unforced-votes.ts"],
+    sources: ["runtime/engine", "participant/participant.ts"],
     tests: [
       "test/runtime/engine",
-      "test/participant/unforced-votes.test.ts",
       "test/coordinator/ids",
       "test/coordinator/failures.test.ts",
       "test/protocols/two-phase",
@@ -329,10 +328,10 @@ export const areas: Readonly<Record<string, Area>> = {
     },
   },
   external: {
-    sources: ["participant/resources/external"],
+    sources: ["participant/resources/external", "participant/lacking-votes.ts"],
     tests: [
+      "test/participant/lacking-votes.test.ts",
       "test/participant/resources/external",
-      "test/participant/unforced-votes.test.ts",
       "test/runtime/engine/external-commit.test.ts",
       "test/lab/simulate/tickets.test.ts",
     ],

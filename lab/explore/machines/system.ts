@@ -275,7 +275,7 @@ export class MachineSystem implements System<State> {
     next: Next,
   ): void {
     if (result === null) return;
-    this.reach(state, to, result, result.isPostponed === true ? -1 : taken, -1, flag, label, next);
+    this.reach(state, to, result, taken, -1, flag, label, next);
     this.deadAfter(state, to, result, taken, -1, deadLabel, next);
   }
 

@@ -39,9 +39,6 @@ const given: ReadonlySet<string> = new Set([
 
 /** Fields that keep their contents at rest by design. Nothing below them is checked. */
 const kept: ReadonlySet<string> = new Set([
-  // How far the database's first scan is, and a port.
-  "votes.progress",
-  "votes.engine",
   // Also in the journal.
   "engine.outcomes",
   "engine.cluster.peers.all",

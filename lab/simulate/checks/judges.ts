@@ -8,7 +8,6 @@ import {
   ownerOf,
   decisionOfRow,
   isForced,
-  mayLackVote,
   parseTransactionId,
   protocols,
   type Answer,
@@ -19,8 +18,7 @@ import {
   type NodeId,
   type TransactionId,
 } from "../../../protocols/index.ts";
-import { otherIdKnowledge, type Entry, type Envelope } from "../../../runtime/engine/index.ts";
-import { hasBranch } from "./unscanned.ts";
+import type { Entry, Envelope } from "../../../runtime/engine/index.ts";
 import { mustHave } from "./write-ahead.ts";
 import { ClosedRules } from "./closed-rules.ts";
 import { Disk, type DiskRow } from "../world/disk.ts";
@@ -97,8 +95,6 @@ interface Facts {
   told: Decision | null;
   /** By node that was told abort before it had voted: when it was able to process that message. */
   readonly toldAbort: Map<NodeId, number>;
-  /** Participants that said no, or were first told abort, only while they could record nothing (§A.20-3). */
-  readonly unrecorded: { readonly no: Set<NodeId>; readonly abort: Set<NodeId> };
   /** Nodes that have asked their journal to force an abort, which that journal has not reported as written yet. */
   readonly forcingAbort: Set<NodeId>;
   /** By node: when it has made its prepare record last. */
@@ -129,8 +125,6 @@ export class Judges implements Probe {
   private incarnation: (id: TransactionId) => number = () => 0;
   /** Whether the transaction's coordinator has dropped outcomes up to this id. */
   private isDropped: (id: TransactionId) => boolean = () => false;
-  private isListed: (node: NodeId, id: TransactionId) => boolean = () => false;
-  private isHeld: (node: NodeId, id: TransactionId) => boolean = () => false;
   private diskOf: (node: NodeId) => Disk = () => new Disk("nobody's");
   private readonly closedIds = new ClosedRules((what) => this.violated("closed ids", what));
   private readonly histories = new Histories();
@@ -139,12 +133,6 @@ export class Judges implements Probe {
 
   watch(world: World): void {
     this.diskOf = (node) => world.host(node).disk;
-    this.isListed = (node, id) => world.participant(node).database?.lists(id) === true;
-    this.isHeld = (node, id) => {
-      const { votes, engine } = world.participant(node).participant;
-      if (votes?.areMissing !== true || hasBranch(engine, id) || engine.outcomes.get(id) !== undefined) return false;
-      return mayLackVote(id, otherIdKnowledge.absence(id, engine.outcomes));
-    };
     this.nowMs = () => world.timeline.nowMs;
     this.nextTurnMs = (node) => {
       const { heldUpUntilMs, rate } = world.host(node);
@@ -181,7 +169,6 @@ export class Judges implements Probe {
       collectedIn: 0,
       told: null,
       toldAbort: new Map(),
-      unrecorded: { no: new Set(), abort: new Set() },
       forcingAbort: new Set(),
       preparedAtMs: new Map(),
       excused: false,
@@ -296,20 +283,15 @@ export class Judges implements Probe {
     for (const facts of this.facts.values()) {
       const atMs = facts.toldAbort.get(node);
       if (atMs !== undefined && atMs >= this.nowMs() - TURN_MS) facts.toldAbort.delete(node);
-      if (this.durable.has(`${node} ${facts.plan.id} aborted`)) continue;
-      if (facts.unrecorded.abort.delete(node)) facts.toldAbort.delete(node);
-      if (facts.unrecorded.no.delete(node)) facts.firstVotes.delete(node);
     }
   }
 
-  delivered(_from: NodeId, to: NodeId, { transaction, protocol, body }: Envelope): void {
+  delivered(_from: NodeId, to: NodeId, { transaction, body }: Envelope): void {
     const facts = this.facts.get(transaction);
     if (facts === undefined || body.kind !== "decision" || body.decision !== "abort") return;
     const prepared = ["prepare", "paxos-prepare"].some((each) => this.durable.has(`${to} ${transaction} ${each}`));
     if (facts.firstVotes.has(to) || prepared || facts.toldAbort.has(to)) return;
     facts.toldAbort.set(to, this.nextTurnMs(to));
-    if (protocols[protocol].unforcedVotes && facts.plan.work.has(to) && this.isHeld(to, transaction))
-      facts.unrecorded.abort.add(to);
   }
 
   sent(from: NodeId, to: NodeId, envelope: Envelope): void {
@@ -328,9 +310,6 @@ export class Judges implements Probe {
         if (body.vote === "no" && body.reason === "BRANCH_LOST") facts.isLost = true;
         // A second last resource aborts the transaction.
         if (body.vote === "last" && (facts.lastResource ??= from) !== from) facts.excused = true;
-        if (body.vote !== "no" || !protocols[protocol].unforcedVotes || !this.isHeld(from, transaction))
-          facts.unrecorded.no.delete(from);
-        else if (!facts.firstVotes.has(from)) facts.unrecorded.no.add(from);
         this.voted(facts, from, body.vote === "last" ? "yes" : body.vote);
         return;
       case "phase-2a":
@@ -582,10 +561,7 @@ export class Judges implements Probe {
     const rule = mustHave[body.kind] as
       | ((body: Message, plan: SchedulePlan, has: (what: string) => boolean) => readonly string[] | null)
       | undefined;
-    const has = (each: string): boolean =>
-      each === "listed"
-        ? protocols[plan.protocol].unforcedVotes && this.isListed(node, id)
-        : this.durable.has(`${node} ${id} ${each}`);
+    const has = (each: string): boolean => this.durable.has(`${node} ${id} ${each}`);
     const what = rule?.(body, plan, has) ?? null;
     if (what === null || what.some(has)) return;
     this.violated("write-ahead", `${node} sends ${body.kind} of ${id}, and has no durable ${what.join(" or ")}`);

@@ -14,7 +14,6 @@ import {
 import { IdRanges, rangeOf, type Envelope } from "../../../runtime/engine/index.ts";
 import type { Probe } from "../world/probe.ts";
 import type { World } from "../world/world.ts";
-import { hasBranch, isUnscanned } from "./unscanned.ts";
 
 /** Messages that arrived this short a time before may still be in the queue, in milliseconds. */
 const PROMPT_MS = 25;
@@ -49,16 +48,14 @@ export class RestartRules implements Probe {
     if (!("work" in body) || !transaction.startsWith(`${from}.`)) return;
     const { engine, heldUpUntilMs, rate } = this.world.host(to);
     const known = engine.cluster.peer(from)?.incarnation ?? 1;
-    if (known === 1 || hasBranch(engine, transaction) || (parseTransactionId(transaction)?.incarnation ?? 1) >= known)
+    if (known === 1 || engine.isLive(transaction) || (parseTransactionId(transaction)?.incarnation ?? 1) >= known)
       return;
     if (heldUpUntilMs < (this.world.timeline.nowMs - PROMPT_MS) * rate) this.late.add(`${to} ${transaction}`);
   }
 
-  stepped(node: NodeId, id: TransactionId, { state, effects }: Step<unknown, LogRecord>): void {
-    const isLate = state !== null && this.late.size > 0 && !isUnscanned(state) && this.late.delete(`${node} ${id}`);
-    // A branch that the node finds in its database is not new either.
-    if (isLate && effects?.some((effect) => effect.kind === "resource" && effect.request.act === "adopt") !== true)
-      this.report(`${node} begins ${id}, and knows that its coordinator has restarted since`);
+  stepped(node: NodeId, id: TransactionId, { state }: Step<unknown, LogRecord>): void {
+    const isLate = state !== null && this.late.size > 0 && this.late.delete(`${node} ${id}`);
+    if (isLate) this.report(`${node} begins ${id}, and knows that its coordinator has restarted since`);
     const said = this.over.get(node);
     if (said === undefined || state === null) return;
     for (const { coordinator, ids } of said)

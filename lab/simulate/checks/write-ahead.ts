@@ -5,7 +5,7 @@ import type { SchedulePlan } from "../schedule/plan.ts";
 
 /**
  * For each kind of message: one of these entries must be durable at the sender, or must have been, before the message
- * leaves. null: none is needed. "listed": with unforced votes, the sender's database has the branch as prepared or committed.
+ * leaves. null: none is needed.
  */
 export const mustHave: {
   readonly [K in MessageKind]?: (
@@ -14,7 +14,7 @@ export const mustHave: {
     has: (what: string) => boolean,
   ) => readonly string[] | null;
 } = {
-  vote: ({ vote }) => (vote === "yes" || vote === "last" ? ["prepare", "listed"] : null),
+  vote: ({ vote }) => (vote === "yes" || vote === "last" ? ["prepare"] : null),
   decision: ({ decision }) => (decision === "commit" ? ["commit", "committed", "heuristic", "decided"] : null),
   // A branch that never prepared needs no row. A branch that had committed, and is told abort by presumption because
   // the coordinator has forgotten the transaction, is judged by its committed row.

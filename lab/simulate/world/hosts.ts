@@ -5,9 +5,8 @@ import { Acceptor } from "../../../acceptor/acceptor.ts";
 import { Coordinator } from "../../../coordinator/coordinator.ts";
 import { Deliveries } from "../../../participant/messaging/deliveries.ts";
 import { Participant } from "../../../participant/participant.ts";
-import { ExternalResource, PLAIN_REDO } from "../../../participant/resources/external/resource.ts";
+import { ExternalResource } from "../../../participant/resources/external/resource.ts";
 import { WithTickets } from "../../../participant/resources/external/tickets.ts";
-import { UnforcedVotes } from "../../../participant/unforced-votes.ts";
 import type { NodeId, ProtocolName, TransactionId } from "../../../protocols/index.ts";
 import type {
   BranchesReport,
@@ -192,8 +191,6 @@ export class ParticipantHost extends FollowerHost<Participant> {
   /** In front of its database; null: no service joins in this run. */
   withTickets: WithTickets | null = null;
   private external: ExternalResource | null = null;
-  /** A part of its journal, which is always written at once. */
-  private readonly votesFlag = { isSet: false, set: (isSet: boolean) => void (this.votesFlag.isSet = isSet) };
   private watched: WatchedResource | null = null;
   private reading: Deliveries | null = null;
 
@@ -257,34 +254,15 @@ export class ParticipantHost extends FollowerHost<Participant> {
       topics: storedTopics(tables),
     });
     const { lockWaitMs, storage } = this.world.options;
-    const votes =
-      storage === "external-databases"
-        ? new UnforcedVotes({ flag: this.votesFlag, isAllowed: true, redo: PLAIN_REDO })
-        : undefined;
-    if (votes !== undefined) {
-      this.world.planted.changeVotes?.(votes);
-      this.guardAdoption(votes);
-    }
-    const resource = hasExternalDatabases(storage) ? this.connect(votes) : (this.opened?.resource ?? this.resource);
+    const resource = hasExternalDatabases(storage) ? this.connect() : (this.opened?.resource ?? this.resource);
     const times = { clock: options.clock, lockWaitMs, heldUpUntilMs: () => this.heldUpUntilMs };
     this.watched = new WatchedResource(resource, times, (what) =>
       this.tell((probe) => probe.violated?.("progress", `${this.name}: ${what}`)),
     );
-    return new Participant({ ...options, lockWaitMs, resource: this.watched, votes });
+    return new Participant({ ...options, lockWaitMs, resource: this.watched });
   }
 
-  /** Found branches are written outside of any turn, where the scan would take a crash for the database's failure. */
-  private guardAdoption(votes: UnforcedVotes): void {
-    for (const name of ["found", "foundPrepared"] as const) {
-      const found = votes[name].bind(votes);
-      votes[name] = (listed) => {
-        this.guard(() => found(listed));
-        if (!this.isAlive) throw new Error("the process died");
-      };
-    }
-  }
-
-  private connect(votes: UnforcedVotes | undefined): ExternalResource {
+  private connect(): ExternalResource {
     const { random, options } = this.world;
     const loses = (): boolean => this.world.losesDatabase();
     const canPrepare = options.withoutPrepare?.includes(this.name) !== true;
@@ -305,7 +283,6 @@ export class ParticipantHost extends FollowerHost<Participant> {
           ? this.database.connect(scheduler)
           : withOperations(this.withTickets, options.withoutJoin?.includes(this.name) !== true),
       scheduler,
-      votes,
       onOutsideWrite: (id, detail) => this.tell((probe) => probe.alarm?.(this.name, id, "outside-write", detail)),
     });
     return this.external;

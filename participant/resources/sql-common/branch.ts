@@ -100,7 +100,7 @@ export class SqlBranch implements LockHolder {
       if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
       this.phase = "work" in request && request.work !== null ? "voted-at-once" : "voted";
       const vote = { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result } as const;
-      return { ...vote, ...(this.isLast && { isLast: true }), ...(this.state === "prepared" && { isListed: true }) };
+      return { ...vote, ...(this.isLast && { isLast: true }) };
     } catch (error) {
       if (this.stopped !== null) return refusal(call, this.stopped);
       if (!(error instanceof Refusal)) throw error;

@@ -14,13 +14,11 @@ export function checkStep(instance: Instance, step: Step<unknown, LogRecord>): v
  */
 function breachOf(instance: Instance, step: Step<unknown, LogRecord>): string | null {
   if (step.ignored !== undefined) {
-    const isEmpty =
-      (step.records ?? step.closed ?? step.sends ?? step.timers ?? step.effects ?? step.postpone) === undefined;
+    const isEmpty = (step.records ?? step.closed ?? step.sends ?? step.timers ?? step.effects) === undefined;
     return isEmpty && step.state === instance.state ? null : `an input was ignored (${step.ignored}) and had an effect`;
   }
   if (instance.ended) return "a step after the transaction's end";
   if (step.state !== null && step.closed !== undefined) return "an outcome row although the transaction goes on";
-  if (step.state === null && step.postpone === true) return "an input was postponed although the transaction ends";
   if (step.timers !== undefined)
     for (const timer of step.timers) if (!isValid(timer)) return "a timer without a valid time";
   return null;

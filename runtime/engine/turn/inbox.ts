@@ -1,9 +1,6 @@
 /**
- * The inputs that wait for a machine: those for the next turn, and postponed ones. An input is postponed by its machine
- * (`Step.postpone`), while its id is reserved, or while its branch's commit is under way in an external resource.
- *
- * A step may postpone its input too. A participant does that with messages about a branch that only its database may
- * know (protocols §A.20). A repeated message replaces the postponed copy.
+ * The inputs that wait for a machine: those for the next turn, and postponed ones. An input is postponed while its id
+ * is reserved, or while its branch's commit is under way in an external resource.
  */
 
 import type { Input, MessageKind, ProtocolName, TransactionId } from "../../../protocols/index.ts";

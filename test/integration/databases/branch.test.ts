@@ -360,13 +360,13 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
   });
 
   test.each([
-    [{ work: null }, "voted", true],
-    [{ work: new Uint8Array() }, "voted-at-once", true],
-    [{ isOnePhase: true }, "voted", undefined],
-  ])("a vote on %j has the phase %s, and counts as listed only if it is prepared", async (request, phase, isListed) => {
+    [{ work: null }, "voted"],
+    [{ work: new Uint8Array() }, "voted-at-once"],
+    [{ isOnePhase: true }, "voted"],
+  ])("a vote on %j has the phase %s", async (request, phase) => {
     const { branch, execute } = await participant();
-    const vote = (await execute({ act: "prepare", ...request }, [insert(1)])) as { isListed?: boolean };
-    expect([branch.phase, vote.isListed]).toEqual([phase, isListed]);
+    await execute({ act: "prepare", ...request }, [insert(1)]);
+    expect(branch.phase).toBe(phase);
   });
 
   test.each(["work", "prepare"] as const)("the lock watch sees whether a waiting call of %s will vote", async (act) => {

@@ -28,11 +28,9 @@ const found: readonly Found[] = [
   ["star-ignored", "client truth", 618_481, 25],
   ["acceptance-without-promise", "collected once, no alarm", 10_784, 9],
   ["vote-after-promise", "collected once, no alarm", 12_627, 9],
-  ["yes-without-look", "commit validity", 22_581, 8],
-  ["yes-before-record", "commit validity", 48_826, 9],
-  ["ordinary-record-ahead", "commit validity", 44_544, 9],
-  ["acts-before-reading", "agreement", 34_465, 10],
-  ["refused-prepare-runs-later", "collected once, no alarm", 3895, 7],
+  ["yes-without-look", "commit validity", 14_328, 8],
+  ["yes-before-record", "commit validity", 27_229, 9],
+  ["ordinary-record-ahead", "commit validity", 24_836, 9],
 ];
 
 test("all that have such a model are here", () => {

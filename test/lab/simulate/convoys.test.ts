@@ -23,16 +23,6 @@ test.each([
   expect(started.some(({ runner }) => runner.convoys.counts.committed > 0)).toBe(true);
 });
 
-test("a branch that is found in its database was not begun by a late copy of its work", async () => {
-  const { violations } = await runSchedule(drawSchedule("3pc", 323_817_710, { workload: "convoys" }));
-  expect(violations).toEqual([]);
-});
-
-test("a write that fails while prepared branches are adopted ends the participant", async () => {
-  const { violations } = await runSchedule(drawSchedule("2pc-presumed-nothing", 976_415_896, { workload: "convoys" }));
-  expect(violations).toEqual([]);
-});
-
 test("a participant that dies while its shared journal forces an abort may prepare on a late copy", async () => {
   const schedule = drawSchedule("2pc", 826_833_866, { workload: "convoys", storage: "shared-journals" });
   expect((await runSchedule(schedule)).violations).toEqual([]);

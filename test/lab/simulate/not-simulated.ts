@@ -10,6 +10,10 @@ export const notSimulated = [
     tests: ["test/integration/databases/test-cluster.test.ts"],
   },
   {
+    files: ["participant/lacking-votes.ts"],
+    tests: ["test/participant/lacking-votes.test.ts", "test/released/system/lacking-votes.test.ts"],
+  },
+  {
     files: ["participant/outbox/"],
     tests: ["test/participant/outbox/", "test/integration/databases/outbox.test.ts", "test/system/outbox/"],
   },

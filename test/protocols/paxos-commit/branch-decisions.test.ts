@@ -26,7 +26,6 @@ import {
   redo,
   request,
   restart,
-  scanned,
   start,
   times,
   up,
@@ -140,7 +139,6 @@ describe("after a restart", () => {
 describe("inputs that change nothing", () => {
   test.each<Row>([
     ["a start", [...prepared, start()], "ignored nothing-to-do"],
-    ["a scan", [...prepared, scanned], "ignored nothing-to-do"],
     ["a PENDING that was not asked for", [...prepared, pending("C")], "ignored decision-pending"],
     ["a FORGET in doubt", [...prepared, forget], "ignored nothing-to-do"],
     ["a result of a commit that was not requested", [...prepared, applied], "ignored late-resource-result"],

@@ -19,7 +19,6 @@ import {
   promising,
   request,
   restart,
-  scanned,
   start,
   times,
   up,
@@ -191,7 +190,6 @@ describe("after the decision", () => {
 describe("inputs that change nothing", () => {
   test.each<Row>([
     ["a resource's result", [...voting, applied], "ignored late-resource-result"],
-    ["a scan", [...voting, scanned], "ignored nothing-to-do"],
     ["a watermark", [...voting, watermark], "ignored nothing-to-do"],
     ["a copy of the commit's begin", [...beginning, begun, begun], "ignored already-decided"],
     ["a message for a branch raises an alarm", [...voting, commit], "alarm impossible-message ⇒ preparing"],

@@ -82,7 +82,6 @@ export const by = (node: string, counter = 1): Ballot => ({ counter, node, incar
 export const down = (node: string): Input => ({ kind: "suspicion", node, suspected: true });
 export const up = (node: string): Input => ({ kind: "suspicion", node, suspected: false });
 export const ask: Input = { kind: "ask", reply: 3 };
-export const scanned: Input = { kind: "scanned", isListed: false };
 export const watermark: Input = { kind: "closed" };
 export const pending = (from: string): Input => message(from, { kind: "pending" });
 export const nack = (from: string, ballot: Ballot): Input => message(from, { kind: "nack", ballot });

@@ -83,7 +83,6 @@ describe("timers", () => {
 test.each<[Input, string]>([
   [applied, "late-resource-result"],
   [{ kind: "closed" }, "nothing-to-do"],
-  [{ kind: "scanned", isListed: true }, "nothing-to-do"],
 ])("an input that is meant for participants keeps the votes: %j", (input, ignored) => {
   const { state } = after(...collecting);
   expect(coordinator.step(env("C"), state, input)).toEqual({ state, ignored });

@@ -45,12 +45,12 @@ function restored(records: readonly LogRecord[], inputs: readonly Input[] = [], 
 }
 
 describe("a commit in one phase", () => {
-  test("forces a prepare record without participants before the database commits, also if that lists the branch", () => {
+  test("forces a prepare record without participants before the database commits", () => {
     let step = participant.stepWithoutState(external, id, fresh, item(1, null));
     for (const input of [
       worked(1),
       message("C", { kind: "commit-one-phase", token, workCount: 1, work: null }),
-      resource({ kind: "prepared", vote: "yes", redo: work, result: none, isListed: true }),
+      resource({ kind: "prepared", vote: "yes", redo: work, result: none }),
     ])
       step = participant.step(external, step.state, input);
     expect(step.records).toEqual([{ record: voted(), force: true }]);

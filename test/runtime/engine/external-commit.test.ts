@@ -1,4 +1,4 @@
-/** What a participant with an external database writes for a commit, and when (protocols §A.15-2, §A.20). */
+/** What a participant with an external database writes for a commit, and when (protocols §A.15-2). */
 
 import { expect, test } from "vitest";
 import { World } from "../../../lab/simulate/world/world.ts";
@@ -27,26 +27,23 @@ async function started(protocol: ProtocolName = "2pc") {
 
 const APPLIED = ["the database commits", "applied"];
 
-test.each([
-  ["2pc", [...APPLIED, "forces record,closed", "ack"]],
-  ["paxos-commit", ["forces record", ...APPLIED, "forces closed", "ack"]],
-] as const)(
+test.each(["2pc", "paxos-commit"] as const)(
   "%s: no row is written between the vote and the database's commit, and the ACK follows the outcome row",
-  async (protocol, expected) => {
+  async (protocol) => {
     const { world, events, transfer } = await started(protocol);
     transfer("x");
     await world.run(200, () => events.includes("ack"));
-    expect(events).toEqual(expected);
+    expect(events).toEqual(["forces record", ...APPLIED, "forces closed", "ack"]);
   },
 );
 
 test("outcome rows share one forced write", async () => {
   const { world, events, transfer } = await started();
   transfer("x");
-  await world.run(10);
   transfer("y");
   await world.run(200, () => events.includes("ack"));
-  expect(events).toEqual([...APPLIED, ...APPLIED, "forces record,record,closed,closed", "ack", "ack"]);
+  const commits = ["the database commits", "the database commits", "applied", "applied"];
+  expect(events).toEqual(["forces record,record", ...commits, "forces closed,closed", "ack", "ack"]);
 });
 
 test("an outcome row goes with the next forced write, and a later one still waits for 50 ms at most", async () => {
@@ -68,5 +65,5 @@ test("while the coordinator has no link, the outcome row does not wait", async (
   transfer("x");
   await world.run(200, () => events.includes("the database commits"));
   await world.run(10);
-  expect(events).toEqual(["the database commits", "forces record,closed", "ack"]);
+  expect(events).toEqual(["forces record", "the database commits", "forces closed", "ack"]);
 });

@@ -40,8 +40,7 @@ describe("an id without a state", () => {
     node.engine.start(descriptor, false, null, null);
     node.receive(A);
     await node.pass();
-    node.engine.handleNow("2pc", new Map([[A, { kind: "closed" }]]));
-    expect(node.inputs.map(({ absence }) => absence?.kind)).toEqual(["fresh", "lost", "lost", "lost"]);
+    expect(node.inputs.map(({ absence }) => absence?.kind)).toEqual(["fresh", "lost", "lost"]);
     expect(node.inputs[0]?.input).toEqual({ kind: "start", descriptor, reply: null, cancelled: null });
   });
 
@@ -190,20 +189,6 @@ describe("when a coordinator comes back", () => {
   });
 });
 
-describe("a postponed input", () => {
-  test("comes again after a step that changes the state without postponing, and after no other", async () => {
-    const node = new ScriptedNode().open();
-    node.steps.push({ ...active, postpone: true });
-    node.engine.ask(A, "2pc", () => undefined);
-    await node.pass();
-    await node.take(A, {});
-    await node.take(A, { ...active, postpone: true });
-    expect(node.kinds).toEqual(["ask"]);
-    await node.take(A, active);
-    expect(node.kinds).toEqual(["ask", "ask", "message"]);
-  });
-});
-
 describe("a message that only other roles send", () => {
   const decision = { kind: "decision", decision: "commit" } as const;
 
@@ -326,13 +311,4 @@ describe("a turn", () => {
     await node.pass();
     expect(node.inputs).toEqual([]);
   });
-});
-
-test("an input that is handled ahead of the queue is written at once, and its messages leave with the next turn", async () => {
-  const node = new ScriptedNode().open();
-  node.steps.push({ ...active, records: [{ record, force: true }], sends: [{ to: "C", body: { kind: "inquire" } }] });
-  node.engine.handleNow("2pc", new Map([[A, { kind: "closed" }]]));
-  expect([node.journal.durable.length, node.sent]).toEqual([1, []]);
-  await node.pass();
-  expect(node.sent).toEqual(["C inquire"]);
 });

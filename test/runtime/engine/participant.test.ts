@@ -1,7 +1,6 @@
 /** What a participant adds to its engine: links of coordinators, watermarks, draining, and its list of branches. */
 import { describe, expect, test } from "vitest";
 import { Participant, UNLINKED_MS } from "../../../participant/participant.ts";
-import { UnforcedVotes } from "../../../participant/unforced-votes.ts";
 import { endOfIds, transactionId, type Message } from "../../../protocols/index.ts";
 import { defaultTimes } from "../../../lab/simulate/setting.ts";
 import { A, B, CALENDAR_MS, D, NO_BYTES, NotingResource, peerOf, Surroundings } from "./scripted.ts";
@@ -14,7 +13,7 @@ class Node extends Surroundings {
   readonly resource: NotingResource;
   readonly participant: Participant;
 
-  constructor(sharesLog = true, votes?: UnforcedVotes) {
+  constructor(sharesLog = true) {
     super();
     this.resource = new NotingResource(sharesLog);
     this.participant = new Participant({
@@ -25,7 +24,6 @@ class Node extends Surroundings {
       limits: { peers: 9 },
       lockWaitMs: 0,
       resource: this.resource,
-      votes,
     });
     this.participant.open([]);
     this.engine.cluster.notePeer("C", peerOf("coordinator"), true);
@@ -55,18 +53,6 @@ class Node extends Surroundings {
     this.receive(prepare, id);
     await this.pass();
   }
-}
-
-function votesOf(isSet: boolean, isAllowed: boolean) {
-  const changes: boolean[] = [];
-  const flag = {
-    isSet,
-    set: (value: boolean) => {
-      changes.push(value);
-      flag.isSet = value;
-    },
-  };
-  return { votes: new UnforcedVotes({ flag, isAllowed, redo: NO_BYTES }), flag, changes };
 }
 
 describe("without a link to their coordinator", () => {
@@ -192,7 +178,7 @@ test("each open branch is listed with its state and its nodes", async () => {
 test("machines know the coordinators in order, the present links, and no group", () => {
   const { engine, participant } = new Node();
   engine.cluster.notePeer("B", peerOf("coordinator"), true);
-  expect([engine.env.coordinators(), engine.env.group(A), engine.env.scan?.()]).toEqual([["B", "C"], null, null]);
+  expect([engine.env.coordinators(), engine.env.group(A)]).toEqual([["B", "C"], null]);
   expect(engine.env.isLinked("C")).toBe(true);
   participant.onDown("C");
   expect(engine.env.isLinked("C")).toBe(false);
@@ -228,58 +214,5 @@ describe("a watermark", () => {
     expect(node.journal.waiting).toEqual(
       ["K", "K2"].map((coordinator) => ({ kind: "watermark", coordinator, below: endOfIds(coordinator), except: [] })),
     );
-  });
-});
-
-describe("votes that the journal may lack", () => {
-  test("keep all earlier branches open until the database was read", () => {
-    const { votes } = votesOf(true, true);
-    const { participant } = new Node(false, votes);
-    const request = { ranges: [], after: "" };
-    expect(participant.onBranchesRequest("C", request)).toEqual({
-      isOpen: true,
-      committed: [],
-      isLast: false,
-      participants: [],
-    });
-    votes.found([]);
-    for (const each of [participant, new Node().participant])
-      expect(each.onBranchesRequest("C", request).isOpen).toBe(false);
-  });
-
-  test("are flagged once, before the first of them, and no longer after the close", () => {
-    const { votes, changes } = votesOf(false, true);
-    const { participant } = new Node(false, votes);
-    expect([votes.allow(), votes.allow(), changes]).toEqual([true, true, [true]]);
-    participant.close();
-    votes.close();
-    expect([votes.allow(), changes]).toEqual([false, [true, false]]);
-  });
-
-  test("are not allowed where they are off, or the flag can't be written", () => {
-    const [off, full] = [votesOf(false, false), votesOf(false, true)];
-    full.flag.set = () => undefined;
-    expect([off.votes.allow(), off.changes, full.votes.allow()]).toEqual([false, [], false]);
-  });
-
-  test("are looked for also where they are off, and a failure counts only until the scan is done", () => {
-    const [off, on] = [votesOf(true, false), votesOf(false, true)];
-    expect(off.votes.scan?.kind).toBe("pending");
-    for (const { votes } of [off, on]) votes.failed("down");
-    expect([off.votes.scan, on.votes.scan?.kind]).toEqual([{ kind: "failed", why: "down", redo: NO_BYTES }, "done"]);
-    off.votes.found([]);
-    expect([off.votes.scan, off.changes]).toEqual([null, [false]]);
-  });
-
-  test("are found among the prepared branches while the scan goes on", () => {
-    const { votes, changes } = votesOf(true, true);
-    const { engine } = new Node(false, votes);
-    votes.foundPrepared([A]);
-    expect([[...engine.liveIds()], engine.live(A)?.view.state, votes.areMissing, changes]).toEqual([
-      [A],
-      "in-doubt",
-      true,
-      [],
-    ]);
   });
 });

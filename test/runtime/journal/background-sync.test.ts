@@ -4,6 +4,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { beforeEach, expect, test } from "vitest";
 import { readWitness } from "../../../runtime/journal/witness.ts";
+import { journalOptions, LACKING_VOTES, unpackFixture } from "../../released/data/fixture.ts";
 import { coordinatorOptions, opened, refusal, temporaryDirectory, write } from "./journals.ts";
 
 /** The real fsyncs that have ended, and whose callbacks the test holds back. */
@@ -66,10 +67,9 @@ test("closing forces the rest, and the next start has all rows", () => {
 });
 
 test("a journal that may lack votes, or shares its file with users' tables, forces each commit at once", () => {
-  const options = coordinatorOptions(temporaryDirectory());
-  const { journal } = opened(options);
-  journal.setMayLackVotes(true);
-  journal.close();
+  const directory = temporaryDirectory();
+  unpackFixture(LACKING_VOTES, directory);
+  const options = journalOptions(directory, "postgres");
   const ofUsers = { ...coordinatorOptions(temporaryDirectory()), own: false };
   for (const each of [options, ofUsers]) {
     const { database, later } = inBackground({ ...each, syncsInBackground: true }).journal;

@@ -4,7 +4,6 @@ import { execFile } from "node:child_process";
 import { mkdtempSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -22,7 +21,7 @@ import {
   type DatabaseServer,
   type ServerKind,
 } from "../../support/database-servers.ts";
-import { eventually, main, Server } from "../processes.ts";
+import { eventually, Server } from "../processes.ts";
 import { follow } from "../replicas/postgres.ts";
 import {
   mariadbChores,
@@ -176,10 +175,7 @@ async function inEachState(kind: Kind, cluster: ExternalCluster, site: ServedSit
     };
   };
 
-  // The first process dies with a vote that only the database has.
-  shop.command = fileURLToPath(new URL("../recovery/without-flush.ts", import.meta.url));
   await shop.start();
-  shop.command = main;
   await until("a first transaction commits", async () => (await submit()) === "committed");
   for (const [chore, state] of steps) {
     const decide = state === "idle" ? null : await prepare();

@@ -6,7 +6,7 @@ import { IN_DATABASE } from "../../../../participant/resources/external/own-tabl
 import { LATER } from "../../../../participant/resources/external/resource.ts";
 import { packWork, withHeading, type BranchOperation } from "../../../../runtime/values/index.ts";
 import { newJournal, sending } from "./journal.ts";
-import { call, fence, keyed, LISTED, MESSAGE, OK, READ, started, WRITE } from "./own-tables.ts";
+import { call, fence, keyed, MESSAGE, OK, READ, started, WRITE } from "./own-tables.ts";
 
 const TICKET: BranchOperation = { kind: "ticket", act: "give", hash: "h", failure: "" };
 
@@ -131,7 +131,7 @@ test("a branch's key is known while it works, and after a restart", async () => 
   const { redo } = (await before.prepare("t", null)) as { redo: Uint8Array };
   const { resource, prepare } = await started(newJournal(), { t: redo });
   expect([working, resource.keyOf("t"), resource.keyOf("unknown")]).toMatchObject([{ key: "k" }, { key: "k" }, null]);
-  await prepare("convoy", withHeading({ kind: "convoy", counts: [1] }, packWork([LISTED])));
+  await prepare("convoy", withHeading({ kind: "convoy", counts: [1] }, packWork([WRITE])));
   expect(["convoy", "t", "unknown"].map((each) => resource.isConvoy(each))).toEqual([true, false, false]);
 });
 

@@ -3,21 +3,7 @@
 import { expect, test } from "vitest";
 import { LATER } from "../../../../participant/resources/external/resource.ts";
 import { limits, packResults, packWork, unpackResults, withHeading } from "../../../../runtime/values/index.ts";
-import {
-  WRITE,
-  READ,
-  FAIL,
-  LISTED,
-  MESSAGE,
-  fence,
-  call,
-  keyed,
-  OK,
-  sql,
-  ROWS,
-  started,
-  type Work,
-} from "./own-tables.ts";
+import { WRITE, READ, FAIL, MESSAGE, fence, call, keyed, OK, sql, ROWS, started, type Work } from "./own-tables.ts";
 
 test("a message is stored when the database has committed, and not before", async () => {
   const { prepare, end, confirm, senders, changed, external } = await started();
@@ -305,27 +291,17 @@ test("a branch keeps its locks until a journal transaction with its commit has l
 });
 
 test.each<[string, Work, boolean]>([
-  ["nothing but statements", [LISTED], true],
-  ["a message", [LISTED, MESSAGE], false],
-  ["a key", keyed(Uint8Array.of(1), LISTED), false],
-  ["a lock", [fence(), LISTED], false],
-])("only a branch that is all in the database votes and ends without a write of its own: %s", async (_, work, is) => {
+  ["nothing but statements", [WRITE], true],
+  ["a message", [WRITE, MESSAGE], false],
+  ["a key", keyed(Uint8Array.of(1), WRITE), false],
+  ["a lock", [fence(), WRITE], false],
+])("only a branch that is all in the database ends without a write of its own: %s", async (_, work, is) => {
   const { prepare, end, confirm, late } = await started();
   const vote = await prepare("t", work, { mayBeLast: true });
   expect(vote).toMatchObject({ vote: "yes" });
   await end("commit", "t");
   await confirm("t");
-  expect(["isListed" in vote!, late.includes("t")]).toEqual([is, is]);
-});
-
-test.each([
-  ["of a convoy", withHeading({ kind: "convoy", counts: [1, 1] }, packWork([LISTED, LISTED])), { mayBeLast: true }],
-  ["outside of two-phase commit", [LISTED], {}],
-] as const)("the vote of a branch %s is forced, though the database lists it", async (_, work, more) => {
-  const { prepare } = await started();
-  const vote = await prepare("t", work instanceof Uint8Array ? work : [...work], more);
-  expect(vote).toMatchObject({ vote: "yes" });
-  expect(vote).not.toHaveProperty("isListed");
+  expect(late.includes("t")).toBe(is);
 });
 
 test.each([

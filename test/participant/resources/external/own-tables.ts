@@ -21,7 +21,7 @@ export const sql = (statement: string): BranchOperation => ({
   parameters: [],
   expectRows: null,
 });
-export const [WRITE, READ, FAIL, LISTED] = [sql("write"), sql("read"), sql("fail"), sql("listed")];
+export const [WRITE, READ, FAIL] = [sql("write"), sql("read"), sql("fail")];
 export const MESSAGE = { kind: "message", topic: "news", key: "k", body: "1", delayMs: 0 } as const;
 /** The first token of a lock elsewhere locks its row for one branch; once it is stored, branches share the row. */
 export const fence = (token = 1): BranchOperation => ({ kind: "fence", lock: "l", at: "b", token });
@@ -41,7 +41,6 @@ function answerTo(call: DatabaseCall): ResourceResult {
   const result = packResults(operations.map(() => ROWS));
   if (request.act === "work") return { kind: "worked", item: request.item, ok: true, result };
   if (has("read")) return { kind: "prepared", vote: "read-only", result };
-  if (has("listed")) return { kind: "prepared", vote: "yes", redo: new Uint8Array(0), result, isListed: true };
   return { kind: "prepared", vote: "yes", redo: Uint8Array.of(7), result, ...(has("last") && { isLast: true }) };
 }
 
@@ -72,13 +71,6 @@ export async function started(
       forget: () => Promise.resolve(),
     },
     scheduler: { after: () => ({ cancel: () => undefined }) },
-    votes: {
-      areMissing: false,
-      allow: () => true,
-      found: () => undefined,
-      foundPrepared: () => undefined,
-      failed: () => undefined,
-    },
     onOutsideWrite: () => undefined,
   });
   /** The commits whose outcome rows may wait. */

@@ -294,9 +294,12 @@ describe("the end", () => {
   ])("of a branch without a record reaches all that the scan has listed: %j", async (listed, expected) => {
     const { tickets, server, asked } = branch();
     server.listed = listed;
-    expect([await tickets.prepared(), tickets.hasParts("t")]).toEqual([["t"], listed.includes("t/2")]);
+    expect(await tickets.prepared()).toEqual(["t"]);
     await tickets.end("t", "abort");
-    expect([asked(), tickets.hasParts("t")]).toEqual([expected, false]);
+    expect(asked()).toEqual(expected);
+    // What was listed has ended, and is not withdrawn again.
+    await tickets.end("t", "abort");
+    expect(asked().filter((each) => each.startsWith("withdraw"))).toEqual([]);
   });
 });
 

@@ -14,7 +14,7 @@ const PREPARE = { act: "prepare", work: null };
 const pass = (ms = 0) => vi.advanceTimersByTimeAsync(ms);
 
 /** A resource that has not begun its first scan. The database answers at once, with what the test has set. */
-function resourceOf({ areMissing = false } = {}) {
+function resourceOf() {
   vi.useFakeTimers();
   const server = {
     prepared: [] as string[] | Error,
@@ -23,18 +23,11 @@ function resourceOf({ areMissing = false } = {}) {
     ending: null as BranchEnding | Error | null,
     forget: undefined as Error | undefined,
   };
-  const seen = { asked: [] as string[], alarms: [] as string[], retries: [] as string[], found: [] as unknown[] };
+  const seen = { asked: [] as string[], alarms: [] as string[], retries: [] as string[] };
   const told = { availability: [] as (string | null)[], scans: [] as boolean[] };
   const answer = <T>(what: string, value: T | Error): Promise<T> => {
     seen.asked.push(what);
     return value instanceof Error ? Promise.reject(value) : Promise.resolve(value);
-  };
-  const votes = {
-    areMissing,
-    allow: () => false,
-    found: (ids: readonly string[]) => void seen.found.push(["all", ...ids]),
-    foundPrepared: (ids: readonly string[]) => void seen.found.push(["prepared", ...ids]),
-    failed: () => undefined,
   };
   const resource = new ExternalResource({
     database: {
@@ -43,11 +36,9 @@ function resourceOf({ areMissing = false } = {}) {
       end: (transaction, did) => answer(`${did} ${transaction}`, server.ending ?? { did }),
       prepared: () => answer("prepared", server.prepared),
       committed: () => answer("committed", server.committed),
-      hasParts: (transaction) => transaction === "joined",
       forget: () => answer("forget", server.forget),
     },
     scheduler: systemScheduler,
-    votes,
     onOutsideWrite: (_, detail) => void seen.alarms.push(detail),
     onRetry: (message) => void seen.retries.push(message),
     onAvailability: (why) => void told.availability.push(why),
@@ -175,25 +166,13 @@ describe("the first scan", () => {
     expect(asked).toEqual(["prepared", "committed", "forget", "prepared", "forget"]);
   });
 
-  test("finds no missing vote in a branch with parts, whose vote is always forced", async () => {
-    const { server, start, found, asked } = resourceOf({ areMissing: true });
-    [server.prepared, server.committed] = [["plain", "joined"], ["done"]];
+  test("ends prepared branches although marks can't be read", async () => {
+    const { server, start, adopt, asked } = resourceOf();
+    adopt("known");
+    [server.prepared, server.committed] = [["known", "orphan"], DOWN];
     await start();
-    expect(found).toEqual([["all", "plain", "done"]]);
-    expect(asked).toContain("abort joined");
+    expect(asked).toEqual(["prepared", "committed", "abort orphan"]);
   });
-
-  test.each([true, false])(
-    "ends prepared branches although marks can't be read; votes missing: %s",
-    async (areMissing) => {
-      const { server, start, adopt, found, asked } = resourceOf({ areMissing });
-      adopt("known");
-      [server.prepared, server.committed] = [["known", "joined"], DOWN];
-      await start();
-      expect(found).toEqual(areMissing ? [["prepared", "known"]] : []);
-      expect(asked).toEqual(["prepared", "committed", "abort joined"]);
-    },
-  );
 
   test("repeats a failed commit at once while marks can't be read, since the read may wait for that branch", async () => {
     const { server, start, adopt, ask, asked } = resourceOf();
@@ -202,13 +181,6 @@ describe("the first scan", () => {
     await ask("t", { act: "commit" });
     await start();
     expect(asked).toEqual(["commit t", "prepared", "committed", "commit t"]);
-  });
-
-  test("finds nothing if no branch is prepared and marks can't be read", async () => {
-    const { server, start, found } = resourceOf({ areMissing: true });
-    server.committed = DOWN;
-    await start();
-    expect(found).toEqual([]);
   });
 });
 

@@ -18,7 +18,7 @@ describe("until the journal is confirmed", () => {
     await node.pass();
     expect(node.sent).toEqual(["P2 inquire"]);
     node.steps.push(toP2({ kind: "pending" }));
-    node.engine.handleNow("2pc", new Map([[B, { kind: "closed" }]]));
+    node.receive(B);
     node.engine.suspect("C", false);
     await node.pass();
     await node.take(A, toP2(abort));

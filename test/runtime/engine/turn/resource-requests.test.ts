@@ -47,10 +47,9 @@ test("machines are told whether the resource shares the journal", () => {
 test.each([
   ["work", work, worked, 0],
   ["a yes", prepare, yes, 1],
-  ["a yes that the database lists", prepare, { ...yes, isListed: true }, 0],
   ["a read-only vote", prepare, { kind: "prepared", vote: "read-only", result: NO_BYTES }, 0],
 ] as const)(
-  "the result is stepped in the same turn, and only an unlisted yes needs a write: %s",
+  "the result is stepped in the same turn, and only a yes needs a write: %s",
   async (_what, request, result, writes) => {
     const { node, resource } = withResource(true);
     resource.answers.push(result);

@@ -52,8 +52,3 @@ test("the end of a transaction cancels its timers, also those of its last turn",
   await node.pass(1_000);
   expect(fired(node)).toEqual([]);
 });
-
-test("a transaction can't end and postpone its input", async () => {
-  const node = new ScriptedNode().open();
-  await expect(node.take(A, { state: null, postpone: true })).rejects.toThrow("although the transaction ends");
-});

@@ -1,4 +1,4 @@
-/** Participants of database servers that are killed with votes and outcomes in memory (protocols §A.15-2, §A.20). */
+/** Participants of database servers that are killed after a vote, or with outcomes in memory (protocols §A.15). */
 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -60,14 +60,14 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
       return { cluster, all };
     }
 
-    /** `db` has voted yes and was killed, and its journal knows nothing of that. `bank-a` is suspended before its vote. */
-    async function withLostVote(otherSql?: string) {
+    /** `db` has voted yes and was killed, and has lost all that it did not force. `bank-a` is suspended before its vote. */
+    async function killedAfterVote(otherSql?: string) {
       const { cluster, all } = await open(["db"]);
       const db = all[0]!;
       db.node.command = fileURLToPath(new URL("without-flush.ts", import.meta.url));
       await db.start();
       const entries = () => describeJournal(db.directory).rows.flatMap((row) => row.entries);
-      // It writes once more, when a peer has confirmed its journal.
+      // It writes once more, when a peer has confirmed its journal, which would write an unforced record too.
       const nodes = kind === "postgres" ? "nemcon.nodes" : "nemcon_nodes";
       await until(
         "it has come to rest",
@@ -81,7 +81,7 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
         return page ? /"vote":"yes"/.test(await page.text()) : false;
       });
       await db.node.kill();
-      expect(entries().filter((entry) => entry.kind === "record")).toEqual([]);
+      expect(entries().filter((entry) => entry.kind === "record")).toMatchObject([{ record: { kind: "prepare" } }]);
       db.node.command = main;
       const decide = () => (cluster.participants[0]!.signal("SIGCONT"), outcome);
       const balance = async () => {
@@ -91,27 +91,26 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
       return { cluster, db, decide, balance };
     }
 
-    test("a branch whose vote the journal lacks is in doubt, and commits; only a clean stop lets earlier releases in", async () => {
-      const { cluster, db, decide, balance } = await withLostVote();
-      expect(describeJournal(db.directory).format).toBe(2);
+    test("a branch that has voted has its record, is in doubt, and commits", async () => {
+      const { cluster, db, decide, balance } = await killedAfterVote();
+      expect(describeJournal(db.directory).format).toBe(1);
       await db.start();
       const states = async () => (await fetch(`http://${cluster.coordinator.address}/v1/cluster`)).text();
       await until("it is in doubt", async () => (await states()).includes('"in-doubt"'));
       expect(await server.prepared()).toHaveLength(1);
       expect([(await decide()).kind, await balance()]).toEqual(["committed", [1]]);
-      await db.node.kill("SIGTERM");
-      expect([describeJournal(db.directory).format, db.node.stderr]).toEqual([1, expect.not.stringContaining("alarm")]);
+      expect(db.node.stderr).not.toContain("alarm");
     });
 
     test("or it is rolled back, as decided", async () => {
-      const { db, decide, balance } = await withLostVote("SELECT * FROM missing");
+      const { db, decide, balance } = await killedAfterVote("SELECT * FROM missing");
       expect((await decide()).kind).toBe("aborted");
       await db.start();
       expect([await balance(), db.node.stderr]).toEqual([[0], expect.not.stringContaining("alarm")]);
     });
 
     test("if somebody has rolled it back meanwhile, the commit is reported as damaged, and the participant goes on", async () => {
-      const { cluster, db, decide } = await withLostVote();
+      const { cluster, db, decide } = await killedAfterVote();
       const [name = ""] = await server.prepared();
       await until("it is ended", () =>
         server.endByHand(db.database, name, "ROLLBACK").then(
@@ -129,12 +128,11 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
     });
 
     test("while the database is away, new work is refused at once, and the commit waits", async () => {
-      const { cluster, db, decide, balance } = await withLostVote();
+      const { cluster, db, decide, balance } = await killedAfterVote();
       await decide();
       await server.kill();
       await db.node.start();
       await until("it has tried", () => db.node.stderr.includes("The database is not available"));
-      // With an id from before the start, which could have been prepared.
       const refusal = async () => {
         const outcome = await cluster.client.submit({ branches: [add("db", 2), other()], timeoutMs: 60_000 });
         return outcome.kind === "aborted" ? outcome.reason : outcome.kind;
@@ -164,7 +162,6 @@ for (const kind of inSoak ? serverKinds : (["postgres"] as const))
         let kills = 0;
         for (let write = 1, isKilled = true; isKilled; write += inSoak ? 1 : 2) {
           await victim.start([`--fault-kill-${when}-write`, String(write)]);
-          // New ids, since votes on those from before a start are forced.
           cluster.renewClient();
           const scenario = (async () => {
             for (const hasKey of [false, false, true]) if (victim.node.isAlive) await send(hasKey);
