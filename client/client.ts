@@ -20,14 +20,7 @@ import {
 import { hasTelemetry } from "../runtime/spans/index.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
-import {
-  answerWhenOf,
-  isOfRestart,
-  withKeyHome,
-  type AbortReason,
-  type MessageService,
-  type TransactionStatus,
-} from "../service/index.ts";
+import { answerWhenOf, withKeyHome, type MessageService, type TransactionStatus } from "../service/index.ts";
 import { defaultBudget, RetryBudget } from "./connection/budget.ts";
 import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./messaging/consume.ts";
 import { messagesAt } from "./messaging/requests.ts";
@@ -49,7 +42,6 @@ import {
 } from "./options.ts";
 import { outcomeOf, TransactionAborted, type Outcome } from "./outcome.ts";
 import { activeTraceContext, inSpan } from "./spans.ts";
-import { Spares, type BegunAt } from "./spares.ts";
 import { resultReader, type ResultReader } from "./results.ts";
 import { submitWithRetries } from "./submit/retries.ts";
 import { systemTime, type Time } from "./time.ts";
@@ -89,7 +81,6 @@ export type Client = Pick<
 export class ConnectedClient {
   readonly time: Time;
   private readonly coordinators: Coordinators;
-  private readonly spares: Spares;
   private readonly proofs: Proofs;
   private readonly budget: RetryBudget;
   private readonly defaultTimeoutMs: number;
@@ -122,7 +113,6 @@ export class ConnectedClient {
       dial,
       time,
     });
-    this.spares = new Spares(this.coordinators, time);
     this.proofs = new Proofs(time);
   }
 
@@ -231,7 +221,6 @@ export class ConnectedClient {
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
       const own: TransactRun = { transactionId: transaction.id, isOver: false, once: null };
       const outcome = await runOnce(transaction, work, own);
-      if (outcome.kind === "aborted" && isOfFailedNode(outcome.reason)) this.spares.discard();
       return {
         outcome,
         began,
@@ -426,7 +415,6 @@ export class ConnectedClient {
   close(): void {
     this.closed.abort();
     this.coordinators.close();
-    this.spares.discard();
   }
 
   private async beginWithin(
@@ -456,29 +444,12 @@ export class ConnectedClient {
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),
     });
-    const begin = (): Promise<BegunAt> =>
-      coordinators.call((transactions) => transactions.begin(deadline, request()), deadline, null, {
-        awaitsParticipant: true,
-        purpose: "begin",
-      });
-    // A spare was begun without this call's key, age, origin and trace.
-    const isPlain =
-      since === 0 && key === "" && keyAt === undefined && initiator === "" && !origin && !deadline.traceContext;
-    const {
-      answer,
-      from,
-      isSpare = false,
-    } = await (whole !== null && isPlain && invited.length > 0
-      ? this.spares.takeOr(
-          {
-            protocol,
-            timeoutMs: timeForServer(whole.timeoutMs),
-            tickets: invited,
-            ...(shared.length > 0 && { shared }),
-          },
-          begin,
-        )
-      : begin());
+    const { answer, from } = await coordinators.call(
+      (transactions) => transactions.begin(deadline, request()),
+      deadline,
+      null,
+      { awaitsParticipant: true, purpose: "begin" },
+    );
     if (answer.used === null && answer.transaction !== "") coordinators.learn(answer.transaction, from);
     const context = {
       coordinators,
@@ -490,7 +461,6 @@ export class ConnectedClient {
       forUpdate,
       initiator,
       isKeyed: key !== "",
-      isSpare,
       proofs: this.proofs,
       onTicket: (participant: string, ticket: string) => warnOfSharedRerun(participant, ticket, shared),
       tickets: (answer.tickets ?? []).map((ticket, at) => {
@@ -518,8 +488,4 @@ export class ConnectedClient {
 function refusalWithinRequest(method: string): Error | null {
   const why = `client.${method} is refused within a transaction, since it would commit alone. Use tx.on or client.join, or call it in service.outside.`;
   return enlistedRequest()?.refuse(why) ?? null;
-}
-
-function isOfFailedNode(reason: AbortReason): boolean {
-  return isOfRestart(reason) || reason === "PARTICIPANT_UNREACHABLE" || reason === "RESOURCE_FAILED";
 }

@@ -288,7 +288,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
     metrics: () => coordinator.metrics(),
     waiting: () => waitingTransactions(operated),
     isNeeded,
-    active: () => coordinator.sessions.shown(),
+    active: () => coordinator.sessions.all(),
     serving: () => reconfiguration.follow(),
     drain: () => coordinator.drain(),
     answerWaiting: () => {

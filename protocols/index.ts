@@ -11,14 +11,6 @@ export * from "./record.ts";
 export * from "./transaction.ts";
 export * from "./registry.ts";
 export { decisionOfRow, heuristicRow, isForced, isLost, reportersOf, withRemark } from "./heuristic.ts";
-export {
-  convoyMemberText,
-  didOf,
-  endedConvoyRemark,
-  purposeOf,
-  READ_DETAIL,
-  reportText,
-  SPARE_DETAIL,
-} from "./stored-texts.ts";
+export { convoyMemberText, didOf, endedConvoyRemark, purposeOf, READ_DETAIL, reportText } from "./stored-texts.ts";
 export { promiseAfter, type ConvoyPromise } from "./paxos-commit/convoy.ts";
 export { recordsOfFound } from "./two-phase/found-branch.ts";

@@ -41,7 +41,7 @@ export type Purpose =
   | { readonly kind: "convoy" }
   /** A branch that was opened to read, and then aborted. */
   | { readonly kind: "read" }
-  /** A transaction that a client had begun ahead, and did not use. */
+  /** A transaction that a client of 0.24.0 or earlier had begun ahead, and did not use. */
   | { readonly kind: "spare" };
 
 const dids: readonly Did[] = ["committed", "rolled back", "mixed", "unknown"];
@@ -54,7 +54,7 @@ const ENDED_CONVOY = /\(a convoy of \d+ transactions(, which then ran one by one
 /** The detail of `{ kind: "read" }`. */
 export const READ_DETAIL = "it was only to read";
 /** The detail of `{ kind: "spare" }`. */
-export const SPARE_DETAIL = "its client had begun it ahead, and did not use it";
+const SPARE_DETAIL = "its client had begun it ahead, and did not use it";
 
 /** A report as it is sent in an acknowledgement, and stored in the branch's outcome: `rolled back: disk was replaced`. */
 export function reportText(did: Did, reason: string): string {

@@ -120,16 +120,6 @@ export class Admission {
     throw overloaded(why, Math.min(BEGIN_HINT_MS, ...full.map((limit) => limit.retryAfterMs(this.nowMs()))));
   }
 
-  /**
-   * Checks that a spare takes no room that another transaction may need. Its refusal is not counted, since no work fails.
-   *
-   * @throws NemconError OVERLOADED
-   */
-  checkSpare(underway: number, caller: string): void {
-    const isBusy = underway >= this.most.interactive / 2 || this.limits.values().some(({ isFull }) => isFull);
-    if (isBusy || this.rateOf(caller) !== null) throw overloaded("there is no room for a spare", BEGIN_HINT_MS);
-  }
-
   /** Counts a transaction for the caller's rate. @throws NemconError OVERLOADED, with the time after which it may begin */
   checkRate(caller: string): void {
     const rate = this.rateOf(caller);

@@ -44,8 +44,6 @@ export interface BeginCall {
   readonly isDefaultHome?: boolean;
   /** The participants at which all calls share one database session (sharing.ts). */
   readonly shared?: readonly string[];
-  /** Its client begins it ahead (client/spares.ts). */
-  readonly spare?: boolean;
   /** The client that keeps it open (client-presence.ts); empty: not known. */
   readonly client?: string;
   readonly origin?: RequestOrigin | null;

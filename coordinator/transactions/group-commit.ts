@@ -31,12 +31,8 @@ export class GroupCommit {
   }
 
   /** @param timeoutMs of the commit; 0: it names none @returns null: the commit begins at once */
-  join(
-    session: Pick<Session, "isSpare" | "sinceMs" | "timeoutMs" | "leftMs">,
-    timeoutMs: number,
-  ): Promise<void> | null {
-    // A spare was begun before its use, with its caller's whole timeout.
-    const spentMs = session.isSpare ? session.timeoutMs - timeoutMs : this.clock.calendarMs() - session.sinceMs;
+  join(session: Pick<Session, "sinceMs" | "leftMs">, timeoutMs: number): Promise<void> | null {
+    const spentMs = this.clock.calendarMs() - session.sinceMs;
     const leftMs = Math.min(timeoutMs || Number.POSITIVE_INFINITY, session.leftMs?.() ?? Number.POSITIVE_INFINITY);
     return this.groups.join(spentMs, leftMs);
   }

@@ -30,8 +30,6 @@ export class Queries {
   private readonly sessions: Sessions;
   private readonly checks: RequestChecks;
   private readonly watchers = new Set<(status: TransactionStatus) => void>();
-  /** Unused spares whose abort is in flight. */
-  private readonly hidden = new Set<TransactionId>();
 
   constructor(options: QueriesOptions) {
     this.options = options;
@@ -71,7 +69,7 @@ export class Queries {
 
   /**
    * Lists the transactions that clients have begun. What a coordinator did beside them is left out: reads in a branch,
-   * tries that found their idempotency key used, unused spares, and convoys that have ended.
+   * tries that found their idempotency key used, convoys that have ended, and the stored spares of 0.24.0 and earlier.
    *
    * @param token `next` of the previous page; "" for the first page. @throws NemconError INVALID_REQUEST
    */
@@ -117,18 +115,12 @@ export class Queries {
     return () => this.watchers.delete(listener);
   }
 
-  /** Keeps an unused spare from lists and watchers, until its outcome says what it was. */
-  hide(id: TransactionId): void {
-    this.hidden.add(id);
-  }
-
   /** Tells the watchers that these transactions have changed. */
   changed(ids: readonly TransactionId[]): void {
-    if (this.hidden.size > 0) for (const id of ids) if (!this.engine.isLive(id)) this.hidden.delete(id);
     if (this.watchers.size === 0) return;
     for (const id of new Set(ids)) {
       const status = this.statusNow(id);
-      if (status !== null && !this.hidden.has(id) && purposeOf(status.state, status.detail).kind !== "spare")
+      if (status !== null)
         this.engine.durability.after(() => {
           for (const listener of this.watchers) listener(status);
         });
@@ -136,9 +128,7 @@ export class Queries {
   }
 
   openIds(): TransactionId[] {
-    return [...[...this.sessions.shown()].map((session) => session.id), ...this.engine.liveIds()].filter(
-      (id) => !this.hidden.has(id),
-    );
+    return [...Array.from(this.sessions.all(), (session) => session.id), ...this.engine.liveIds()];
   }
 
   /** The status with the participant names that clients use, as far as it is in memory. It may not be durable yet. */

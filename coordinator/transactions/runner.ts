@@ -29,11 +29,10 @@ import { DecisionCounts } from "./decision-counts.ts";
 import type { WorkFirstSubmit } from "./enlistment.ts";
 import { type OnOutcome } from "./enlistment.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
-import type { Queries } from "./queries.ts";
 import type { RecentTransactions } from "./recent.ts";
 import { WaitingRetries } from "./retries.ts";
 import type { Session, Sessions } from "./sessions.ts";
-import { READ, UNUSED_SPARE } from "./status.ts";
+import { READ } from "./status.ts";
 
 /** Shows transactions as spans of OpenTelemetry (runtime/node/spans.ts). */
 export interface TransactionSpans {
@@ -62,7 +61,6 @@ export interface RunnerOptions {
   readonly groups: Pick<Groups, "all">;
   readonly ids: Pick<Ids, "next">;
   readonly protocolSelector: Pick<ProtocolSelector, "forLookup" | "groupFor" | "groupNameFor">;
-  readonly queries: Pick<Queries, "hide">;
   readonly recent: Pick<RecentTransactions, "begun">;
   readonly checks: Pick<RequestChecks, "confirmed" | "retry">;
   readonly admission: Pick<Admission, "begin" | "callerOf" | "end" | "underway">;
@@ -207,8 +205,7 @@ export class TransactionRunner {
     const branches = this.sessions.plans(session);
     this.sessions.end(session, cause);
     this.admission.end(transaction);
-    if (cause === UNUSED_SPARE) this.options.queries.hide(transaction);
-    else if (cause !== READ) this.countAbort({ protocol, branches }, cause);
+    if (cause !== READ) this.countAbort({ protocol, branches }, cause);
     this.options.spans?.decided(transaction, { outcome: "aborted", ...cause });
     const enlistment = this.enlistments.get(transaction);
     this.enlistments.delete(transaction);

@@ -2,7 +2,6 @@
 
 import {
   READ_DETAIL,
-  SPARE_DETAIL,
   type Answer,
   type OutcomeRow,
   type ProtocolName,
@@ -14,8 +13,6 @@ import type { Session } from "./sessions.ts";
 
 /** How a transaction ends that a coordinator began for itself, to read in a branch. */
 export const READ = { reason: "CANCELLED", detail: READ_DETAIL, participant: null } as const;
-/** How a spare ends that its client returns. */
-export const UNUSED_SPARE = { reason: "CANCELLED", detail: SPARE_DETAIL, participant: null } as const;
 
 /** @param ms calendar milliseconds; 0: not known */
 export function dateOf(ms: number): Date | null {

@@ -41,7 +41,7 @@ const COORDINATORS = 2;
 /** The default of a participant. Protocols that run together share its pool, so each adds as many. */
 const CONNECTIONS = 16;
 const POLL_MS = 250;
-/** How long participants may take to record what their databases have done. Spare transactions end within this time too. */
+/** How long participants may take to record what their databases have done. */
 const RECORD_MS = 10_000;
 
 /** The PostgreSQL servers of a cluster. */

@@ -5,7 +5,6 @@
  */
 
 import {
-  SPARE_DETAIL,
   type AbortReason,
   type LogRecord,
   type Message,
@@ -106,8 +105,8 @@ export class NodeSpans {
   ): void {
     const followed = this.followed.get(transaction);
     if (followed === undefined) return;
-    // The repeat of a key, and a spare that nobody has needed, are no failures.
-    const hasFailed = reason !== undefined && reason !== "KEY_USED" && detail !== SPARE_DETAIL;
+    // The repeat of a key is no failure.
+    const hasFailed = reason !== undefined && reason !== "KEY_USED";
     if (hasFailed) for (const { span } of followed.open) span.aborted(reason, withoutValues(detail));
     this.end(followed, () => true, { "nemcon.outcome": outcome, ...(reason && { "nemcon.reason": reason }) });
     this.followed.delete(transaction);

@@ -1,9 +1,7 @@
-/** Tickets that come with the begin, and the spares of a busy client, in virtual time. */
+/** Tickets that come with the begin, in virtual time. */
 
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import type { ConnectedClient } from "../../client/client.ts";
 import type { Transaction, TransactOptions } from "../../client/index.ts";
-import { Admission } from "../../coordinator/admission/admission.ts";
 import { LocalTransactions } from "../../coordinator/api/transactions.ts";
 import { simulatedCluster } from "../../lab/testing/index.ts";
 import type { World } from "../../lab/simulate/world/world.ts";
@@ -27,16 +25,7 @@ async function shop(options = {}) {
     await cluster.settled(),
     ["a", "b"].map((name) => cluster.query(name, "SELECT * FROM entry").rows.length)
   );
-  /** Runs eight orders at once. @returns the spares */
-  const rush = async (more: TransactOptions = {}) => {
-    await cluster.until(Promise.all(Array.from({ length: 8 }, () => client.transact(callBoth, { ...BOTH, ...more }))));
-    return open();
-  };
-  const listed = () =>
-    coordinator()
-      .queries.list("", 100, "")
-      .transactions.map(({ state }) => state);
-  return { cluster, client, coordinator, serve, callBoth, order, open, entries, rush, listed };
+  return { cluster, client, coordinator, serve, callBoth, order, open, entries };
 }
 
 describe("tickets that come with the begin", () => {
@@ -147,64 +136,10 @@ describe("tickets that come with the begin", () => {
   });
 });
 
-describe("spares", () => {
-  test("are begun only by a busy client that names its tickets", async () => {
-    const { cluster, order, open, rush } = await shop();
-    for (let left = 6; left > 0; left -= 1) await order().then(() => cluster.run(200));
-    expect([open(), await rush({ tickets: [] })]).toEqual([[], []]);
-    expect(await rush()).toContain((await order()).transaction);
-  });
-
-  test.for([{ key: "k", keyAt: "a" }, { protocol: "3pc" }, { timeoutMs: 20_000 }, { tickets: ["b", "a"] }])(
-    "serve no call with %j",
-    async (more) => {
-      const { order, rush } = await shop();
-      const [spares, outcome] = [await rush(), await order(more)];
-      expect([outcome.kind, spares.length > 0, spares.includes(outcome.transaction ?? "")]).toEqual([
-        "committed",
-        true,
-        false,
-      ]);
-    },
-  );
-
-  test.for(["a second", "close"])("end after %s, and are neither listed nor counted as aborts", async (how) => {
-    const { cluster, client, coordinator, rush, open, listed } = await shop();
-    const aborted = vi.spyOn(coordinator().runner.counts, "aborted");
-    expect(await rush()).not.toEqual([]);
-    expect(listed()).toHaveLength(8);
-    if (how === "close") client.close();
-    await cluster.run(how === "close" ? 200 : 1_200);
-    expect([open(), aborted.mock.calls, listed().length]).toEqual([[], [], 8]);
-  });
-
-  test("in use have their call's whole time, and are listed when they last", async () => {
-    const { cluster, client, rush, listed, callBoth } = await shop();
-    const [spares, slow] = [await rush({ timeoutMs: 2_500 }), Promise.withResolvers<void>()];
-    await cluster.run(700);
-    const outcome = client.transact((tx) => callBoth(tx).then(() => slow.promise), { ...BOTH, timeoutMs: 2_500 });
-    await cluster.run(2_100);
-    expect(listed()).toContain("active");
-    slow.resolve();
-    expect(await cluster.until(outcome)).toMatchObject({ kind: "committed", transaction: expect.toBeOneOf(spares) });
-  });
-
-  test.for([{}, { protocol: "2pc-presumed-nothing" }, { protocol: "3pc" }, { acceptors: 3 }])(
-    "end unseen by watchers: %j",
-    async (options) => {
-      const { cluster, coordinator, rush } = await shop(options);
-      const seen = new Set<string>();
-      coordinator().queries.watch(({ transaction }) => seen.add(transaction));
-      expect(await rush()).not.toEqual([]);
-      await cluster.run(3_000);
-      expect([seen.size, coordinator().queries["hidden"].size]).toEqual([8, 0]);
-    },
-  );
-
-  test("in use abort at their call's deadline, although the function goes on", async () => {
-    const { cluster, client, rush, open, callBoth } = await shop();
+describe("at its deadline a transaction with such tickets", () => {
+  test("ends, although the function goes on", async () => {
+    const { cluster, client, open, callBoth } = await shop();
     const slow = Promise.withResolvers<void>();
-    await rush({ timeoutMs: 1_500 });
     const outcome = client.transact((tx) => callBoth(tx).then(() => slow.promise), { ...BOTH, timeoutMs: 1_500 });
     await cluster.run(1_600);
     expect(open()).toEqual([]);
@@ -212,84 +147,33 @@ describe("spares", () => {
     expect(await cluster.until(outcome)).toMatchObject({ reason: "TIMEOUT" });
   });
 
-  test("in use name the participant whose service has not answered by the deadline", async () => {
-    const { order, rush } = await shop();
-    const spares = await rush({ timeoutMs: 1_500 });
+  test("names the participant whose service has not answered", async () => {
+    const { order } = await shop();
     const outcome = await order({ timeoutMs: 1_500 }, (tx) => tx.on("b").invite(() => new Promise<never>(() => {})));
-    expect(outcome).toMatchObject({ reason: "TIMEOUT", participant: "b", transaction: expect.toBeOneOf(spares) });
+    expect(outcome).toMatchObject({ reason: "TIMEOUT", participant: "b" });
   });
 
-  test("are not taken after their second, even if a blocked event loop has delayed their timers", async () => {
-    const { client, order, rush } = await shop();
-    const [spares, time] = [await rush(), (client as ConnectedClient)["time"]];
-    const later = { nowMs: () => time.nowMs() + 1_000, after: time.after.bind(time), wheel: time.wheel };
-    Object.assign((client as ConnectedClient)["spares"], { time: later });
-    const { kind, transaction } = await order();
-    expect([kind, spares.length > 0, spares.includes(transaction ?? "")]).toEqual(["committed", true, false]);
-  });
-
-  test("in use are not called aborted at the deadline if their commit has begun", async () => {
-    const { cluster, order, rush, callBoth, entries } = await shop();
-    await rush({ timeoutMs: 1_500 });
+  test("is not called aborted if its commit has begun", async () => {
+    const { cluster, order, callBoth, entries } = await shop();
     const outcome = await order({ timeoutMs: 1_500 }, async (tx) => {
       await callBoth(tx);
       cluster.kill("coordinator-1", "after write", { downMs: 3_000 });
       await tx.commit();
       await tx.abort({ timeoutMs: 10_000 }).then(({ kind }) => expect(kind).toBe("committed"));
     });
-    expect([outcome.kind, await entries()]).toEqual(["unknown", [9, 9]]);
+    expect([outcome.kind, await entries()]).toEqual(["unknown", [1, 1]]);
   });
+});
 
-  test("serve neither a retry, which keeps its age, nor a transaction with an initiator", async () => {
-    const { coordinator, order, rush, callBoth } = await shop();
-    const wereSpares: unknown[] = [];
-    const note = (tx: Transaction) => wereSpares.push(coordinator().sessions.get(tx.id)?.isSpare);
-    const conflict = Object.assign(new Error("could not serialize"), { code: "40001" });
-    await rush();
-    await order({}, (tx) => (note(tx) === 1 ? tx.on("a").invite(() => Promise.reject(conflict)) : callBoth(tx)));
-    await order({ initiator: "a" }, async (tx) => void (await tx.on("a").sql("SELECT ?", [note(tx)], { last: true })));
-    expect(wereSpares).toEqual([true, false, false]);
+test("a client of 0.24.0 gets no transaction in advance", async () => {
+  const { cluster, order, open } = await shop();
+  const begin = Reflect.get(LocalTransactions.prototype, "begin");
+  const spy = vi.spyOn(LocalTransactions.prototype, "begin");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(function (this: LocalTransactions, caller, request) {
+    return begin.call(this, caller, { ...request, spare: true });
   });
-
-  test("leave nothing in the client's memory", async () => {
-    const { cluster, client, rush } = await shop();
-    for (const _ of [1, 2]) await rush();
-    await cluster.run(1_200);
-    const [{ endpoint }] = (client as ConnectedClient)["coordinators"].all;
-    expect([endpoint.spares.size, endpoint.open.size]).toEqual([0, 0]);
-  });
-
-  test("are refused from a quarter of the coordinator's limit on", () => {
-    const admission = new Admission({ nowMs: () => 0, limit: 100 });
-    admission.checkSpare(24, "");
-    expect(() => admission.checkSpare(25, "")).toThrow("no room for a spare");
-  });
-
-  test("of a coordinator that has restarted are not used", async () => {
-    const { cluster, order, rush } = await shop();
-    await rush();
-    cluster.kill("coordinator-1", "now", { downMs: 50 });
-    await cluster.run(400);
-    expect((await order({ attempts: 1 })).kind).toBe("committed");
-  });
-
-  test.for([{}, { protocol: "3pc" }, { acceptors: 3 }])(
-    "that a participant has lost cost one further run: %j",
-    async (options) => {
-      const { cluster, order, rush, callBoth, entries } = await shop(options);
-      const work = vi.fn<typeof callBoth>(callBoth);
-      await rush();
-      cluster.kill("b", "now", { downMs: 50 });
-      await cluster.run(300);
-      for (const _ of [1, 2]) expect((await order({}, work)).kind).toBe("committed");
-      expect([work.mock.calls.length, await entries()]).toEqual([3, [10, 10]]);
-    },
-  );
-
-  test("that the coordinator refuses fail no call, and are not asked for again at once", async () => {
-    const { coordinator, rush, entries } = await shop();
-    Object.assign(coordinator()["admission"], { rateOf: () => 1_000 });
-    const asked = vi.spyOn(coordinator()["admission"], "checkSpare");
-    expect([await rush(), await rush(), await entries(), asked.mock.calls.length]).toEqual([[], [], [16, 16], 4]);
-  });
+  await expect(order({ timeoutMs: 500 })).rejects.toMatchObject({ reason: "OVERLOADED" });
+  await cluster.settled();
+  expect(open()).toEqual([]);
 });

@@ -12,7 +12,6 @@ import {
   READ_DETAIL,
   reportersOf,
   reportText,
-  SPARE_DETAIL,
   withRemark,
   type OutcomeRow,
 } from "../../protocols/index.ts";
@@ -120,7 +119,7 @@ describe("the purpose of a transaction", () => {
     ["committed", ended, { kind: "convoy" }],
     ["aborted", remarked("late", endedConvoyRemark(2, true)), { kind: "convoy" }],
     ["aborted", READ_DETAIL, { kind: "read" }],
-    ["aborted", SPARE_DETAIL, { kind: "spare" }],
+    ["aborted", "its client had begun it ahead, and did not use it", { kind: "spare" }],
   ])("is read from a row that is %s: %s", (outcome, detail, purpose) => {
     expect(purposeOf(outcome, detail)).toEqual(purpose);
   });

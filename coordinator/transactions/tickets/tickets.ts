@@ -30,7 +30,6 @@ import type { ExecutedWork, Session, Sessions } from "../sessions.ts";
 import { CALLER, localControl, SharedBranch } from "./shared-branch.ts";
 import { SessionSharing } from "./sharing.ts";
 import { Wishes } from "./wishes.ts";
-import { UNUSED_SPARE } from "../status.ts";
 
 export interface GivenTicket {
   readonly hash: string;
@@ -159,12 +158,9 @@ export class Tickets {
    * Lets the transaction commit without a ticket that no service was sent. If a service has tried to join with it in the
    * database nevertheless, the participant keeps that part, and its vote needs it to be prepared.
    *
-   * @param isWhole whether the transaction is a spare, and is returned with it
    * @returns null: the transaction goes on @throws NemconError
    */
-  async takeBack(session: Session, ticket: GivenTicket, isWhole = false): Promise<ExecutedWork | null> {
-    if (isWhole && !session.isSpare) throw refused(`${session.id} was not begun as a spare: abort it.`);
-    if (isWhole) return this.abort(session, UNUSED_SPARE);
+  async takeBack(session: Session, ticket: GivenTicket): Promise<ExecutedWork | null> {
     if (ticket.state !== "given" && !ticket.isReturned)
       throw refused("A service has joined with this ticket, so it can't be returned.");
     [ticket.state, ticket.isReturned] = ["left", true];

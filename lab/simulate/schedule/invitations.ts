@@ -4,7 +4,6 @@
  */
 
 import type { NodeId } from "../../../protocols/index.ts";
-import { SPARE_MS } from "../../../runtime/values/index.ts";
 import { randomFor, type SeededRandom } from "../../random.ts";
 import { lettered } from "../setting.ts";
 import { hashOf } from "../world/digest.ts";
@@ -24,7 +23,7 @@ export function withInvitations(schedule: Schedule): Schedule {
   const ofBegins = randomFor(hashOf(`${schedule.seed} tickets ahead`));
   const aheadRate = ofBegins.pick([0, 0.7]);
   const ahead = (): Pick<Invitation, "aheadMs"> =>
-    ofBegins.chance(aheadRate) ? { aheadMs: Math.round(ofBegins.next() ** 4 * SPARE_MS) } : {};
+    ofBegins.chance(aheadRate) ? { aheadMs: Math.round(ofBegins.next() ** 4 * 1_000) } : {};
   const transactions = schedule.transactions.map((planned) =>
     random.chance(0.8) ? inviting(planned, setup, random, faultRate, ahead) : planned,
   );

@@ -72,7 +72,7 @@ export interface Invitation {
   readonly delayMs: number;
   /** Whether the caller learns that the service is late or dead. */
   readonly isNoticed: boolean;
-  /** Its ticket comes with the begin, and waits so long for its use, as in a spare. Absent: the call asks for it. */
+  /** Its ticket comes with the begin, and waits so long for its use. Absent: the call asks for it. */
   readonly aheadMs?: number;
 }
 

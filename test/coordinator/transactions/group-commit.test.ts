@@ -15,7 +15,7 @@ async function afterCommits(gapMs: number) {
   const groups = new GroupCommit({ nowMs: Date.now, calendarMs: Date.now }, { after });
   const waitOf = async (spentMs: number, session = {}, timeoutMs = 0) => {
     const sinceMs = Date.now();
-    await groups.join({ sinceMs: sinceMs - spentMs, timeoutMs: 10_000, ...session }, timeoutMs);
+    await groups.join({ sinceMs: sinceMs - spentMs, ...session }, timeoutMs);
     return Date.now() - sinceMs;
   };
   for (let count = 0; count < 100; count += 1) await waitOf(0).then(() => vi.advanceTimersByTime(gapMs));
@@ -31,7 +31,6 @@ test.each<[string, number, Parameters<Awaited<ReturnType<typeof afterCommits>>["
   ["not where commits are rare", 25, [5_000], 0],
   ["a tenth of its commit's time", 5, [5_000, {}, 120], 12],
   ["a tenth of the time that it may stay open", 5, [5_000, { leftMs: () => 110 }], 11],
-  ["as a spare, by the time that its caller has used", 5, [900, { isSpare: true }, 9_860], 14],
 ])("a commit waits: %s", async (_, gapMs, commit, waitMs) => {
   expect(await ended((await afterCommits(gapMs)).waitOf(...commit))).toEqual([waitMs]);
 });

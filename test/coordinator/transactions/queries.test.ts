@@ -11,7 +11,6 @@ import {
   FOREIGN_ID,
   KEY,
   refusalOf,
-  sender,
   settled,
   UNGIVEN_ID,
   UPDATE,
@@ -131,7 +130,7 @@ describe("the status of a transaction", () => {
   });
 });
 
-test("a list has what clients have begun: no reads, spares, ended convoys, or tries with a used key", async () => {
+test("a list has what clients have begun: no reads, stored spares, ended convoys, or tries with a used key", async () => {
   const { stage, members } = await withConvoy();
   const { queries, keyed } = stage.coordinator;
   stage.a.votesYes();
@@ -139,13 +138,12 @@ test("a list has what clients have begun: no reads, spares, ended convoys, or tr
   const cancelled = stage.begin();
   await stage.abort(cancelled);
   await stage.settled(keyed.ask(KEY, ["a"], 100));
-  const ticket = await stage.ticket(stage.begin({ spare: true }));
-  await stage.calls.parties.leave(sender("ann"), { ticket, failed: "", unused: true, spare: true });
+  const detail = "its client had begun it ahead, and did not use it";
+  stage.coordinator.runner.abandon(stage.begin(), { reason: "CANCELLED", detail, participant: null });
   stage.c.votesNo("KEY_USED");
   stage.submit({ branches: branchesAt(["c"]) });
   stage.a.neverVotes();
   const open = [stage.submit({ ageMs: 1 }).id, stage.begin().id];
-  queries.hide(stage.submit({ ageMs: 1 }).id);
   await stage.pass();
   const listed = queries.list("", 10, "").transactions.map(({ transaction }) => transaction);
   expect(listed.toReversed()).toEqual([...members, cancelled.id, ...open]);
@@ -167,14 +165,5 @@ describe("a watcher", () => {
     await stage.abort({ id });
     store.reach();
     expect(listener.mock.calls).toMatchObject([[{ transaction: id, state: "active" }]]);
-  });
-
-  test("hears nothing of a hidden transaction while it is open, and hears of an end that is not a spare's", async () => {
-    const stage = new Stage();
-    const changes = stage.watch();
-    stage.a.acknowledges("rolled back");
-    stage.coordinator.queries.hide(stage.submit().id);
-    await stage.pass();
-    expect(changes).toMatchObject([{ state: "heuristic" }]);
   });
 });

@@ -1,22 +1,12 @@
 /** How a commit, an abort and a retry begin, and who hears of a decision. */
 
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { unlinked } from "../../../protocols/index.ts";
 import { limits } from "../../../runtime/values/index.ts";
 import { WITH_ACCEPTORS } from "../stage/cluster.ts";
 import type { ScriptedPeer } from "../stage/peer.ts";
 import { Stage } from "../stage/stage.ts";
-import {
-  COMMITTED,
-  EARLIER_ID,
-  FOREIGN_ID,
-  FULL_DISK,
-  KEY,
-  refusalOf,
-  sender,
-  TOKEN,
-  UPDATE,
-} from "../stage/values.ts";
+import { COMMITTED, EARLIER_ID, FOREIGN_ID, FULL_DISK, KEY, refusalOf, TOKEN, UPDATE } from "../stage/values.ts";
 
 describe("a commit", () => {
   test("names this coordinator and the acceptors of its protocol, and begins at its initiator", async () => {
@@ -91,21 +81,13 @@ describe("an abandoned session", () => {
     expect(stage.sentAs("decision")).toMatchObject(["a@1", "b@1"].map((to) => ({ to, body: { decision: "abort" } })));
   });
 
-  test("counts as an abort only if a client used it, and watchers hear nothing of an unused spare", async () => {
+  test("counts as an abort only if a client used it", async () => {
     const stage = new Stage({ spans: null });
     const { counts } = stage.coordinator.runner;
-    const changes = stage.watch();
-    // Each protocol ends such an abort within one turn, so no watcher could tell whether it is hidden meanwhile.
-    const hide = vi.spyOn(stage.coordinator.queries, "hide");
-    const spare = stage.begin({ spare: true });
-    const ticket = await stage.ticket(spare);
-    await stage.settled(stage.calls.parties.leave(sender("ann"), { ticket, failed: "", unused: true, spare: true }));
-    expect(changes).toEqual([]);
     await stage.settled(stage.coordinator.keyed.ask(KEY, ["a"], 100));
     expect(counts.totals().aborted).toEqual(new Map());
     await stage.abort(stage.begin());
     expect(counts.totals().aborted).toEqual(new Map([["CANCELLED", 1]]));
-    expect(hide.mock.calls).toEqual([[spare.id]]);
   });
 });
 

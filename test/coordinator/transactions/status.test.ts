@@ -1,7 +1,7 @@
 /** The status that users see of a session, of a kept outcome, and of an engine's answer. */
 
 import { expect, test } from "vitest";
-import { READ, statusOfAnswer, statusOfClosed, UNUSED_SPARE } from "../../../coordinator/transactions/status.ts";
+import { READ, statusOfAnswer, statusOfClosed } from "../../../coordinator/transactions/status.ts";
 import { purposeOf, type Answer } from "../../../protocols/index.ts";
 import { Stage } from "../stage/stage.ts";
 import { aborted, CALENDAR_MS, COMMITTED, refusalOf, row, UPDATE } from "../stage/values.ts";
@@ -48,6 +48,6 @@ test.each(["not-mine", "unknown"] as const)("the answer %s has no status", (outc
   expect(refusalOf(() => statusOfAnswer("t", { outcome }))?.reason).toBe("UNKNOWN_TRANSACTION");
 });
 
-test("the ends of a read and of an unused spare say what they were", () => {
-  expect([READ, UNUSED_SPARE].map(({ detail }) => purposeOf("aborted", detail).kind)).toEqual(["read", "spare"]);
+test("the end of a read says what it was", () => {
+  expect(purposeOf("aborted", READ.detail).kind).toBe("read");
 });

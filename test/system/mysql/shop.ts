@@ -98,7 +98,6 @@ export class Shop {
       await tx.on(first.name).fetch(first.origin, posting(steps));
       await lastCall(tx, last, steps, order.fault);
     };
-    // Orders without a key can run in spares.
     const options = number % 2 === 0 ? { key: order.ref, keyAt: first.name } : { tickets: ["go", "django"] };
     order.told = await this.client
       .transact(work, { protocol: PROTOCOLS[number % PROTOCOLS.length]!, timeoutMs: 20_000, ...options })

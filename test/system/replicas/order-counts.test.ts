@@ -114,7 +114,7 @@ describe.skipIf(isMissing("postgres"))("an order", () => {
 
   /**
    * Requests count as one step if all of them are held back until the last has been sent, which shows that none waits for
-   * another. All other requests count one by one. The count begins with the work, since a spare is begun ahead.
+   * another. All other requests count one by one. The count begins with the work, after the begin.
    */
   test("takes 13 round trips and 3 forced writes in a row, and locks the callee's row for 5 and 3", async () => {
     const { ofServices, ofParticipants, ofJournals, order } = await setUp();

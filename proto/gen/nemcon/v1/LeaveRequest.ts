@@ -6,12 +6,10 @@ export interface LeaveRequest {
   'ticket'?: (string);
   'failed'?: (string);
   'unused'?: (boolean);
-  'spare'?: (boolean);
 }
 
 export interface LeaveRequest__Output {
   'ticket': (string);
   'failed': (string);
   'unused': (boolean);
-  'spare': (boolean);
 }

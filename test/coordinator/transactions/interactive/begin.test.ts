@@ -6,7 +6,7 @@ import { hashOfTicket, limits } from "../../../../runtime/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { FULL_DISK, IDLE_MS, KEY, refusalOf, sender, START_TIME } from "../../stage/values.ts";
 
-test("a transaction without options has no initiator, key or home, and is neither a retry nor a spare", () => {
+test("a transaction without options has no initiator, key or home, and is no retry", () => {
   const stage = new Stage();
   const changes = stage.watch();
   const opened = stage.interactive.begin("2pc");
@@ -16,7 +16,6 @@ test("a transaction without options has no initiator, key or home, and is neithe
     key: null,
     keyAt: null,
     isRetry: false,
-    isSpare: false,
   });
   expect(changes).toMatchObject([{ transaction: opened.id, state: "active" }]);
 });
@@ -45,15 +44,6 @@ test("a retry keeps its first start time, but can't claim one in the future", ()
   const stage = new Stage();
   expect(stage.begin({ since: 5 })).toMatchObject({ began: 5, isRetry: true });
   expect(stage.begin({ since: START_TIME + 9 }).began).toBe(START_TIME + 1);
-});
-
-test("a spare has an admission check of its own, and watchers do not hear of it", () => {
-  const stage = new Stage({ limits: { queue: 4 } });
-  const changes = stage.watch();
-  expect(stage.begin({ spare: true }).isSpare).toBe(true);
-  expect(changes).toEqual([]);
-  expect(() => stage.begin({ spare: true })).toThrow("no room for a spare");
-  expect(stage.begin().isSpare).toBe(false);
 });
 
 test("submits that send their work first do not count as open transactions", () => {

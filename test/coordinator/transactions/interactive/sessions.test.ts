@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { Session } from "../../../../coordinator/transactions/sessions.ts";
 import { unlinked } from "../../../../protocols/index.ts";
-import { SPARE_MS, withHeading } from "../../../../runtime/values/index.ts";
+import { withHeading } from "../../../../runtime/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { EARLIER_ID, IDLE_MS, KEY, RESULT, settled, TOKEN, WAITING, WORK } from "../../stage/values.ts";
 
@@ -159,17 +159,6 @@ test("a caller's share counts each of its open transactions once", () => {
   sessions.end(session, CANCELLED);
   sessions.end(session, CANCELLED);
   expect(sessions.shares.of("ann")).toBe(1);
-});
-
-test("a spare is shown only when it is older than an unused one can be", async () => {
-  const { stage, sessions, session } = setUp();
-  const spare = stage.begin({ spare: true });
-  const plain = sessions.begin(EARLIER_ID, "2pc", { timeoutMs: 0, began: 1 });
-  expect(plain).toMatchObject({ isRetry: false, isSpare: false });
-  await stage.timeline.run(2 * SPARE_MS);
-  expect([...sessions.shown()]).toEqual([session, plain]);
-  await stage.timeline.run(2 * SPARE_MS + 1);
-  expect([...sessions.shown()]).toEqual([session, spare, plain]);
 });
 
 test("a call too many is told to come back after the time of a resend", () => {

@@ -1,7 +1,6 @@
 /** The life of a ticket: given, joined, left, returned or failed, and what the commit needs (protocols §A.18). */
 
 import { expect, test } from "vitest";
-import { UNUSED_SPARE } from "../../../../coordinator/transactions/status.ts";
 import {
   ACCIDENT,
   hashOfTicket,
@@ -19,8 +18,7 @@ const notJoined = (text: string) => ({
 });
 const leave = (stage: Stage, ticket: string, more: Partial<LeaveRequest> = {}, by = BOB) =>
   stage.settled(stage.calls.parties.leave(by, { ticket, failed: "", ...more }));
-const giveBack = (stage: Stage, ticket: string, spare = false) =>
-  leave(stage, ticket, { unused: true, spare }, sender("ann"));
+const giveBack = (stage: Stage, ticket: string) => leave(stage, ticket, { unused: true }, sender("ann"));
 const releases = (stage: Stage) =>
   stage.sent.filter(({ operations: [first] }) => first?.kind === "ticket" && first.act === "release");
 
@@ -161,15 +159,6 @@ test.for(["leaves", "returns"])("who %s a ticket is told if its release aborts",
   expect(await (how === "leaves" ? leave : giveBack)(stage, ticket)).toMatchObject({ reason: "BRANCH_LOST" });
 });
 
-test("a spare ends when it is returned whole, and goes on when one ticket is", async () => {
-  const stage = new Stage();
-  const session = stage.begin({ spare: true });
-  const ticket = await stage.ticket(session);
-  expect(await leave(stage, ticket, { unused: true }, sender("ann"))).toBeNull();
-  expect(await giveBack(stage, ticket, true)).toMatchObject({ kind: "aborted", detail: UNUSED_SPARE.detail });
-  expect(stage.aborts).toEqual([{ reason: "CANCELLED", detail: UNUSED_SPARE.detail }]);
-});
-
 test.for([false, true])("a holder's failure aborts, whatever it says of `unused`: %s", async (unused) => {
   const { stage, session } = setUp();
   const ticket = await stage.joined(session);
@@ -235,13 +224,12 @@ test("no commit may begin once a call has failed, though its participant is stil
   expect(await stage.settled(failing)).toEqual({ kind: "aborted", ...cause });
 });
 
-test("a ticket is either returned or joined, and only a spare is returned whole", async () => {
+test("a ticket is either returned or joined", async () => {
   const { stage, session } = setUp();
   const [returned, joined] = [await stage.ticket(session, "b"), await stage.joined(session)];
   expect([await giveBack(stage, returned), await giveBack(stage, returned)]).toEqual([null, null]);
   expect(() => stage.calls.parties.join(BOB, returned)).toThrow("returned this ticket");
   await expect(leave(stage, returned, {}, sender(""))).rejects.toThrow("Nobody has joined");
   await expect(giveBack(stage, joined)).rejects.toThrow("can't be returned");
-  await expect(giveBack(stage, returned, true)).rejects.toThrow("not begun as a spare");
   expect(await stage.commit(session)).toMatchObject(notJoined("has not left"));
 });

@@ -52,7 +52,6 @@ const handlers = {
       if (isFlow) await callNext(`/${id}/sell`);
       await tx.on("orders").send("placed", id);
     };
-    // Orders without a key can run in spares.
     const options = id % 4 === 0 ? { key: `order-${id}`, keyAt: "orders" } : { tickets: ["orders", "stock"] };
     // The other flows find out by a first run that they have to share.
     const shared = isFlow && id % 7 < 3 ? ["orders", "stock"] : [];
