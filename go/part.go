@@ -28,6 +28,7 @@ type part struct {
 	session session // Only the goroutine that has the turn may use it.
 	// mayBePrepared is also true if the answer to the prepare was lost.
 	mayBePrepared bool
+	beforePrepare func() // It may be nil.
 
 	closeOnce sync.Once
 	decision  decision
@@ -203,6 +204,9 @@ func (p *part) finish(reportsSuccess bool) {
 	// lib/pq sends a statement even if its context has ended.
 	if err = p.request.Err(); err == nil {
 		p.mayBePrepared = true
+		if p.beforePrepare != nil {
+			p.beforePrepare()
+		}
 		err = p.session.prepare(p.request)
 	}
 	if err != nil {

@@ -48,7 +48,7 @@ type runAnswer struct {
 	Tickets                        []callTicket
 
 	Outcome, Value, Reason, Detail, Past, Once string
-	IsRepeat, IsOwn, Retryable                 bool
+	IsRepeat, IsOwn, Retryable, MayOverlap     bool
 	AfterMs                                    int64
 }
 
@@ -70,16 +70,19 @@ type reportedCall struct {
 }
 
 type runReport struct {
-	Run      string          `json:"run"`
-	LeftMs   int64           `json:"leftMs"`
-	Calls    []reportedCall  `json:"calls,omitzero"`
-	Unused   []string        `json:"unused,omitzero"`
-	Failure  string          `json:"failure,omitzero"`
-	Threw    string          `json:"threw,omitzero"`
-	Response *reportedAnswer `json:"response,omitzero"`
-	Once     string          `json:"once,omitzero"`
-	Value    string          `json:"value,omitzero"`
+	Run       string          `json:"run"`
+	LeftMs    int64           `json:"leftMs"`
+	Calls     []reportedCall  `json:"calls,omitzero"`
+	Unused    []string        `json:"unused,omitzero"`
+	Failure   string          `json:"failure,omitzero"`
+	IsClosing bool            `json:"isClosing,omitzero"`
+	Threw     string          `json:"threw,omitzero"`
+	Response  *reportedAnswer `json:"response,omitzero"`
+	Once      string          `json:"once,omitzero"`
+	Value     string          `json:"value,omitzero"`
 }
+
+func (r runReport) mayCommit() bool { return r.Failure == "" && r.Threw == "" }
 
 func reported(status int, header http.Header) *reportedAnswer {
 	answer := &reportedAnswer{Status: status, Headers: map[string]string{}}

@@ -190,6 +190,10 @@ func (t *transaction) runOnce(ctx context.Context, r *run, work storedWork) (end
 	own := joinOwn(ctx, t.db, opened.Ticket, r)
 	// A panic leaves these as they are.
 	threw, value, workErr := "panic", "", error(nil)
+	var early func() (runAnswer, *Failure)
+	if _, isPostgres := own.session.(*postgresSession); isPostgres && opened.MayOverlap {
+		own.beforePrepare = func() { early = reportEarly(ctx, own, value) }
+	}
 	defer func() {
 		own.close()
 		report := r.report(own)
@@ -198,7 +202,7 @@ func (t *transaction) runOnce(ctx context.Context, r *run, work storedWork) (end
 		}
 		report.Threw, report.Value = threw, value
 		t.expect(report.Calls)
-		ending = t.end(ctx, own, opened.Transaction, report)
+		ending = endOf(ctx, own, opened.Transaction, report, early)
 		own.decide(ending)
 		err = errorAfter(ending, workErr, own.outcome().failure)
 	}()
@@ -235,15 +239,44 @@ func (t *transaction) expect(calls []reportedCall) {
 	expectedCalls.Store(t.site, targets)
 }
 
-// end reports the run. Without an answer it says what this process can know.
-func (t *transaction) end(ctx context.Context, own *part, id string, report runReport) runAnswer {
-	mayCommit := report.Failure == "" && report.Threw == ""
+// reportEarly asks for the commit while the part prepares. It returns a function that waits for the answer.
+func reportEarly(ctx context.Context, own *part, value string) func() (runAnswer, *Failure) {
+	report := own.caller.report(own)
+	report.Value, report.IsClosing = value, true
+	answer := sync.OnceValues(func() (runAnswer, *Failure) { return own.caller.end(ctx, report, patienceFor(report)) })
+	go answer()
+	return answer
+}
+
+func patienceFor(report runReport) time.Duration {
 	// After an abort the answer may still ask for another run.
 	patience := max(time.Duration(report.LeftMs)*time.Millisecond, abortPatience)
-	if mayCommit {
+	if report.mayCommit() {
 		patience += outcomePatience
 	}
-	ending, failure := own.caller.end(ctx, report, patience)
+	return patience
+}
+
+// answerTo sends the report, unless an early one has its answer. A failed PREPARE only explains an abort, since it may be its
+// answer that was lost.
+func answerTo(ctx context.Context, r *run, report runReport, early func() (runAnswer, *Failure)) (runAnswer, *Failure) {
+	if early == nil {
+		return r.end(ctx, report, patienceFor(report))
+	}
+	ending, failure := early()
+	if ending.Outcome == "aborted" && report.Failure != "" {
+		report.IsClosing = true
+		if explained, unanswered := r.end(ctx, report, abortPatience); unanswered == nil {
+			return explained, nil
+		}
+	}
+	return ending, failure
+}
+
+// endOf reports the run. Without an answer it says what this process can know.
+func endOf(ctx context.Context, own *part, id string, report runReport, early func() (runAnswer, *Failure)) runAnswer {
+	mayCommit := early != nil || report.mayCommit()
+	ending, failure := answerTo(ctx, own.caller, report, early)
 	if failure == nil {
 		return ending
 	}

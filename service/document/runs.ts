@@ -86,6 +86,7 @@ const runReport = fields({
   ),
   unused: listOf(text).describe("The tickets that no call has taken."),
   failure: optional.describe("Why the package's own part has failed, as in the header Nemcon-Failure."),
+  isClosing: flag.default(false).describe("The package has reported without awaiting the PREPARE of its own part."),
   threw: optional.describe("The type of the error with which the work has ended."),
   response: fields({ ...answer, accept: optional })
     .optional()

@@ -77,6 +77,8 @@ export interface RunReport {
   readonly unused: readonly string[];
   /** That of the package's own part, in the form of the header Nemcon-Failure; empty: none. */
   readonly failure: string;
+  /** Whether it has not awaited the PREPARE of its own part (protocols §A.23). With `failure`: that has failed since. */
+  readonly isClosing?: boolean;
   /** The type of the work's own error; empty: it has returned. */
   readonly threw: string;
   /** The handler's response in the middle of a chain, and the header Nemcon-Accept of its request. */
@@ -102,6 +104,8 @@ export interface RunOpened {
   readonly run: string;
   /** For the package's own database. */
   readonly ticket?: string;
+  /** Whether the package may report while it prepares, since its participant can wait for that. */
+  readonly mayOverlap?: true;
   /** One for each expected call. */
   readonly tickets: readonly CallTicket[];
 }

@@ -8,6 +8,7 @@ import { callHeader, limits, progressIn, Proofs, ticketOperation } from "../../r
 import { aborted, withAnswer, type Aborted, type TransactionOutcome } from "../outcome.ts";
 import { afterAbort, NO_RUNS, type AbortedRun, type PastRuns } from "../reruns.ts";
 import type { Caller, TransactionService } from "../transactions.ts";
+import { RunOverlaps } from "./overlaps.ts";
 import type {
   CallTarget,
   CallTicket,
@@ -24,6 +25,7 @@ export class Runs {
   private readonly service: TransactionService;
   /** A server that lacks a proof only has its address probed again. */
   private readonly proofs = new Proofs({ nowMs: () => performance.now() });
+  private readonly overlaps = new RunOverlaps({ nowMs: () => performance.now() });
 
   constructor(service: TransactionService) {
     this.service = service;
@@ -59,11 +61,13 @@ export class Runs {
     const run = { transaction, participant, ticket: "", process, isKeyed: key !== "", step: 0, began, past };
     const tickets = [...(begun.tickets ?? [])];
     const ticket = participant === "" ? undefined : tickets.shift();
+    const mayOverlap = begun.awaitingClosing?.includes(participant) === true && this.overlaps.allows(process);
     return {
       next: "work",
       transaction,
       run: JSON.stringify(run),
       ...(ticket !== undefined && { ticket }),
+      ...(mayOverlap && { mayOverlap }),
       tickets: calls.map((call, at) => this.describe({ ...call, run, leftMs, calls: at }, tickets[at] ?? "")),
     };
   }
@@ -93,9 +97,8 @@ export class Runs {
     const deadlineMs = performance.now() + leftMs;
     const { objection, unused, proven, ledger } = verdictOn(report);
     for (const call of proven) this.proofs.add(call.participant, addressOf(run, call));
-    const outcome = await (objection === null
-      ? this.complete(caller, report, unused)
-      : this.abort(caller, report, objection));
+    const ending = objection === null ? this.complete(caller, report, unused) : this.abort(caller, report, objection);
+    const outcome = this.overlaps.explained(await ending, report);
     const isOwn = objection?.isOwn === true && isOfReport(outcome);
     if (outcome?.kind === "aborted" && outcome.reason === "NOT_JOINED" && objection === null)
       this.proofs.end(outcome.participant);
@@ -109,7 +112,7 @@ export class Runs {
   /** @returns null: the holder has left, and the transaction goes on */
   private async complete(
     caller: Caller,
-    { run, leftMs, value }: RunReport,
+    { run, leftMs, value, isClosing = false }: RunReport,
     unused: readonly string[],
   ): Promise<TransactionOutcome | null> {
     const { service } = this;
@@ -121,6 +124,7 @@ export class Runs {
         transaction: run.transaction,
         timeoutMs: leftMs,
         value: run.isKeyed ? value : "",
+        isClosing,
       });
     const outcome = await service.abort(caller, run.transaction);
     const detail = `The work's result has ${value.length} characters as JSON, and with an idempotency key it may have at most ${limits.keyValueLength}. Return a reference to it.`;

@@ -9,7 +9,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { shared } from "../orm/shared.ts";
 import { openShop, startSecureServer, TRACE_ID, type BuildCaller } from "./caller-shop.ts";
 
@@ -19,6 +19,8 @@ const saying = (words: string) => expect.stringContaining(words);
 interface CallerOptions {
   /** How many of the wrong settings it tries, each with a process of its own. */
   readonly misconfigured?: number;
+  /** Whether it reports a run while PostgreSQL prepares its part. */
+  readonly overlaps?: boolean;
 }
 
 /** @returns the services */
@@ -258,6 +260,63 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     shop().plain.handle = () => sleep(3_500, [200, {}]);
     const steps = [add("a"), `OUTSIDE CALL ${shop().origins.outside}/`];
     expect(await outcomeOf(steps, { timeoutMs: 3_000 })).toMatchObject({ ended: "TIMEOUT", items: "" });
+  });
+
+  describe.runIf(traits.overlaps && kind === "postgres")("a PREPARE beside the report", () => {
+    /** The PREPARE runs this statement of PL/pgSQL. */
+    const atPrepare = (statement: string) => `INSERT INTO late VALUES ($$${statement}$$)`;
+    const pageOf = async (path: string) => (await fetch(`http://${shop().nemcon.address}/v1/${path}`)).json();
+    const isAskedFor = () =>
+      expect.poll(async () => JSON.stringify(await pageOf("transactions"))).toContain('"state":"preparing"');
+    const awaitGate = atPrepare("WHILE NOT EXISTS (SELECT FROM gate) LOOP PERFORM pg_sleep(0.02); END LOOP");
+
+    beforeAll(() =>
+      shop().server.sql(
+        "orders",
+        "CREATE TABLE late (statement text)",
+        "CREATE TABLE gate ()",
+        `CREATE FUNCTION run_late() RETURNS trigger LANGUAGE plpgsql
+          AS $$ BEGIN EXECUTE format('DO %L', 'BEGIN ' || NEW.statement || '; END'); RETURN NULL; END $$`,
+        "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON late INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION run_late()",
+      ),
+    );
+    // A server remembers the processes whose PREPARE has failed.
+    afterEach(async () => {
+      await shop().nemcon.kill();
+      await Promise.all([shop().nemcon.start(), shop().server.sql("orders", "DELETE FROM gate")]);
+    });
+
+    test("is awaited by the vote, and a connection that it loses runs the work again", async () => {
+      const order = outcomeOf([add("a"), call("stock", add("b")), "HOOKS", awaitGate]);
+      await isAskedFor();
+      const sleepers = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+      await expect.poll(() => shop().server.sql("orders", sleepers)).toHaveLength(1);
+      await expect.poll(async () => JSON.stringify(await pageOf("transactions"))).toMatch(/"preparing".*"aborted"/);
+      await shop().server.sql("orders", "INSERT INTO gate DEFAULT VALUES");
+      expect(await order).toMatchObject({
+        ended: "committed",
+        runs: 2,
+        hooks: "aborted;committed;",
+        items: "orders.a stock.b",
+      });
+    });
+
+    test("that meets a conflict runs the work again", async () => {
+      const conflict = atPrepare("RAISE serialization_failure");
+      expect(await outcomeOf([add("a"), call("stock", add("b")), `FIRST ${conflict}`])).toMatchObject({
+        ended: "committed",
+        runs: 2,
+        items: "orders.a stock.b",
+      });
+    });
+
+    test("that fails tells its cause, and the next one tells the operator too", async () => {
+      const steps = [add("a"), call("stock", add("b")), "HOOKS", atPrepare("RAISE unique_violation")];
+      const [first, second] = [await outcomeOf(steps), await outcomeOf(steps)];
+      const failed = { ended: "NOT_JOINED", detail: saying("23505"), runs: 1, hooks: "aborted;", items: "" };
+      expect([first, second]).toMatchObject([failed, failed]);
+      expect(await pageOf(`transactions/${second.transaction}`)).toMatchObject({ detail: saying("23505") });
+    });
   });
 
   test("it shows its certificate to a server with TLS", async () => {

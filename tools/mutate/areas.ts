@@ -364,7 +364,10 @@ export const areas: Readonly<Record<string, Area>> = {
       "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],
     },
   },
-  runs: { sources: ["service/runs", "runtime/values/call-ledger.ts"], tests: ["test/integration/http/runs.test.ts"] },
+  runs: {
+    sources: ["service/runs", "runtime/values/call-ledger.ts"],
+    tests: ["test/integration/http/runs.test.ts", "test/service/run-overlaps.test.ts"],
+  },
   reruns: {
     sources: ["client/transact.ts", "service/reruns.ts", "runtime/values/proofs.ts", "runtime/values/call-answers.ts"],
     tests: [

@@ -324,3 +324,11 @@ test.for([
 ] as const)("a bad request to %s is refused by its field: %j", async ([path, body, words]) => {
   expect(await post(path, body)).toMatchObject({ reason: "INVALID_REQUEST", detail: saying(words), retryable: false });
 });
+
+test("a failed PREPARE does not undo the commit that an early report has asked for", async () => {
+  const opened = await begin();
+  await work(opened.ticket);
+  const early = { run: opened.run, ...LEFT, isClosing: true };
+  expect(await post("/end", early)).toMatchObject(committed);
+  expect(await post("/end", { ...early, failure: "RESOURCE_FAILED The connection broke." })).toMatchObject(committed);
+});

@@ -8,5 +8,5 @@ import { buildGo } from "../../proxy/services/go.ts";
 
 for (const kind of (["postgres", "mysql"] as const).slice(0, byTier({ quick: 1, ci: 1, soak: 2 })))
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
-    testCallers(buildGo, kind);
+    testCallers(buildGo, kind, { overlaps: true });
   });

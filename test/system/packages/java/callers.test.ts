@@ -23,6 +23,7 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
       return [...(await javaOrms(folder, ["-parameters", "-d", ".", source], true, stack)), "callers.Callers"] as const;
     };
     const shop = testCallers(build, kind, {
+      overlaps: true,
       misconfigured: byTier({ quick: 1, ci: 1, soak: Number.POSITIVE_INFINITY }),
     });
 

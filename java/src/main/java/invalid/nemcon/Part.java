@@ -284,6 +284,11 @@ final class Part {
 
   /** Prepares the part, unless it has failed or the handler says so. */
   void finish(int status) throws SQLException {
+    finish(status, () -> {});
+  }
+
+  /** Takes what may begin beside PostgreSQL's PREPARE. */
+  void finish(int status, Runnable beside) throws SQLException {
     if (failure() != null) {
       return;
     }
@@ -302,6 +307,9 @@ final class Part {
               + " answer with a status of 400 or more.");
     }
     if (ticket != null) {
+      if (database instanceof Postgres) {
+        beside.run();
+      }
       database.prepare();
     }
     isPrepared = true;

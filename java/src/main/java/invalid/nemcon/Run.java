@@ -5,6 +5,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
@@ -149,6 +150,19 @@ final class Run {
    * @param morePatienceMs how long after the deadline it goes on asking
    */
   Map<String, Object> end(Part part, Map<String, ?> ending, long morePatienceMs) {
+    var report = reportOf(part, ending);
+    return report == null ? null : send(report, morePatienceMs);
+  }
+
+  /** Asks for the commit while the part prepares. */
+  CompletableFuture<Map<String, Object>> endEarly(
+      Part part, Map<String, ?> ending, long morePatienceMs) {
+    var report = reportOf(part, ending);
+    var threads = Thread.ofVirtual().inheritInheritableThreadLocals(false);
+    return CompletableFuture.supplyAsync(() -> send(report, morePatienceMs), threads::start);
+  }
+
+  private Map<String, Object> reportOf(Part part, Map<String, ?> ending) {
     var report = new HashMap<String, Object>(ending);
     synchronized (this) {
       isOver = true;
@@ -163,6 +177,10 @@ final class Run {
     }
     report.compute("once", (_, _) -> part.lastingCall());
     report.compute("failure", (_, _) -> part.failure() == null ? null : part.failure().text());
+    return report;
+  }
+
+  private Map<String, Object> send(Map<String, Object> report, long morePatienceMs) {
     var patienceMs = Math.max(deadline.leftMs(), ABORT_PATIENCE_MS) + morePatienceMs;
     // An interrupt must not keep the transaction open, or its outcome unknown.
     var wasInterrupted = Thread.interrupted();

@@ -2,10 +2,8 @@ package invalid.nemcon;
 
 import java.lang.reflect.Type;
 import java.net.URI;
-import java.sql.SQLException;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -22,9 +20,6 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
  * the abort, and otherwise a {@link NemconException}.
  */
 public final class Transactions implements DisposableBean {
-  /** How much longer a commit is asked for. It outlasts a failover. */
-  private static final long OUTCOME_PATIENCE_MS = 30_000;
-
   /** Bounds what a run that makes fewer calls has to give back. */
   private static final int MOST_TICKETS_AHEAD = 16;
 
@@ -201,59 +196,35 @@ public final class Transactions implements DisposableBean {
       return new Ending(opened, null, null);
     }
     var part = new Part(application, (String) opened.get("ticket"), null, List.of(), run);
-    var report = new HashMap<String, Object>();
+    var end = new RunEnding(part, opened);
     Object result = null;
     Throwable thrown = null;
     try {
-      result = new Scope(Scope.UNPROXIED, part).call(() -> work(task, part, report));
+      result = new Scope(Scope.UNPROXIED, part).call(() -> work(task, part, end));
     } catch (Throwable error) {
       thrown = error;
-      report.put("threw", error.getClass().getName());
+      end.note("threw", error.getClass().getName());
     }
     expected.put(task.site(), run.targets().stream().limit(MOST_TICKETS_AHEAD).toList());
-    var ending = new Ending(end(part, report, opened.get("transaction")), result, thrown);
+    var ending = new Ending(end.answer(), result, thrown);
     Nemcon.outside(() -> part.effects().run(outcomeOf(ending)));
     return ending;
   }
 
-  private Object work(Task task, Part part, Map<String, Object> report) throws Throwable {
+  private Object work(Task task, Part part, RunEnding end) throws Throwable {
     try {
       part.joinEarly();
       var result = OpenEntityManagers.renewedFor(task.work());
       if (task.options().key() != null && result != null) {
-        report.put("value", application.results().write(result));
+        end.note("value", application.results().write(result));
       }
       if (part.isRollbackOnly()) {
-        report.put("threw", "setRollbackOnly");
+        end.note("threw", "setRollbackOnly");
       }
-      try {
-        part.finish(200);
-      } catch (SQLException error) {
-        part.fail(error);
-      }
+      end.prepare();
       return result;
     } finally {
       Nemcon.outside(part::close);
-    }
-  }
-
-  /** Without nemcon's answer, it says what this process can know. */
-  private static Map<String, Object> end(Part part, Map<String, Object> report, Object id) {
-    var mayCommit = part.failure() == null && !report.containsKey("threw");
-    try {
-      return part.run().end(part, report, mayCommit ? OUTCOME_PATIENCE_MS : 0);
-    } catch (NemconException error) {
-      return Map.of(
-          "transaction",
-          id,
-          "outcome",
-          mayCommit ? part.readOutcome().name().toLowerCase(Locale.ROOT) : "aborted",
-          "reason",
-          error.reason(),
-          "detail",
-          error.detail(),
-          "isOwn",
-          part.failure() == null);
     }
   }
 
