@@ -10,6 +10,11 @@ const INDEX_HEADER_BYTES = 48;
 /** By log. A close would drop SQLite's locks. */
 const indexes = new Map<string, number>();
 
+/** After SIGUSR2, the process dies just before or after the fsync with this number has covered anything. */
+const [moment, fatalNumber] = (process.env["KILL_AT_SYNC"] ?? "").split(" ");
+let count = Number.NaN;
+process.on("SIGUSR2", () => ((count = 0), console.log("counting")));
+
 async function delayed(descriptor: number, done: (error: null) => void): Promise<void> {
   const log = fs.readlinkSync(`/proc/self/fd/${descriptor}`);
   const index = indexes.get(log) ?? fs.openSync(log.replace(/wal$/, "shm"), "r");
@@ -17,8 +22,13 @@ async function delayed(descriptor: number, done: (error: null) => void): Promise
   const header = Buffer.alloc(INDEX_HEADER_BYTES);
   fs.readSync(index, header, 0, header.length, 0);
   await sleep(Math.random() * MOST_DELAY_MS);
+  count += 1;
+  const dieIf = (now: string) =>
+    now === moment && count === Number(fatalNumber) && process.kill(process.pid, "SIGKILL");
+  dieIf("before");
   fs.writeFileSync(`${log}.next`, header);
   fs.renameSync(`${log}.next`, `${log}.synced`);
+  dieIf("after");
   done(null);
 }
 
