@@ -52,7 +52,6 @@ import { RecentTransactions } from "./transactions/recent.ts";
 import { ClientPresence } from "./transactions/client-presence.ts";
 import { InteractiveTransactions } from "./transactions/interactive.ts";
 import { Deadlocks } from "./transactions/deadlocks.ts";
-import { GroupCommit } from "./transactions/group-commit.ts";
 import { InteractiveCalls } from "./transactions/interactive-calls.ts";
 import { Submits } from "./transactions/submits.ts";
 import type { KeyedSubmits } from "./transactions/keys/keyed.ts";
@@ -140,7 +139,6 @@ export class Coordinator {
   readonly interactiveCalls: InteractiveCalls;
   readonly keyed: KeyedSubmits;
   readonly clients: ClientPresence;
-  private readonly groupCommit: GroupCommit;
   private readonly draining: Drain;
 
   constructor(options: CoordinatorOptions) {
@@ -291,10 +289,8 @@ export class Coordinator {
     this.draining = new Drain(scheduler, () => this.runner.underway + this.applied.size > 0);
     this.clients = new ClientPresence({ scheduler, onGone: (client) => this.clientGone(client) });
     this.keyed = this.submits.keyed;
-    this.groupCommit = new GroupCommit(clock, scheduler);
     this.interactiveCalls = new InteractiveCalls({
       ...parts,
-      groupCommit: this.groupCommit,
       scheduler,
       services: engine.services,
       runner: this.runner,
@@ -398,7 +394,6 @@ export class Coordinator {
   /** Handles a message that is not for a machine. */
   private onOwnMessage(from: NodeId, envelope: Envelope): void {
     const { transaction, body } = envelope;
-    if (body.kind === "lock-report" && body.waitsFor.length > 0) this.groupCommit.noteLockWait(transaction);
     if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
     else if (body.kind === "conflict" || body.kind === "lock-report") this.deadlocks.take(from, transaction, body);
     else if (body.kind === "applied") this.applied.noteApplied(transaction, from);
@@ -550,7 +545,6 @@ export class Coordinator {
     this.closed.end();
     this.downNodes.close();
     this.clients.close();
-    this.groupCommit.close();
     this.sessions.close();
     this.engine.shutdown();
   }

@@ -137,7 +137,7 @@ export class Coordinators {
       if (endpoint === own || endpoint.isDown) continue;
       try {
         const transactions = await deadline.race(endpoint.connected(), endpoint.address);
-        const { mayGroup: _, ...outcome } = await transactions.commit(deadline, {
+        const outcome = await transactions.commit(deadline, {
           transaction,
           timeoutMs: timeForServer(deadline.leftMs),
           value: "",

@@ -25,7 +25,6 @@ import {
   type Begun,
   type BranchRequest,
   type Caller,
-  type CommitAnswer,
   type CommitRequest,
   type ExecuteRequest,
   type Executed,
@@ -238,12 +237,12 @@ export class LocalTransactions implements TransactionService {
     return left?.kind === "aborted" ? aborted(checkTicket(request.ticket), left.reason, left.detail) : null;
   }
 
-  async commit(caller: Caller, request: CommitRequest): Promise<CommitAnswer> {
+  async commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome> {
     const ending = await this.coordinator.interactiveCalls.commit(this.senderOf(caller), request, (committing) =>
       this.within(caller.leftMs, committing),
     );
     if (ending === null) return unknown(request.transaction, UNDECIDED);
-    return "mayGroup" in ending ? { ...outcomeIn(ending), mayGroup: true } : outcomeIn(ending);
+    return outcomeIn(ending);
   }
 
   /** @param detail what its client is told. Default: that it has aborted itself */

@@ -51,7 +51,7 @@ export function transactionHandlers(
       }),
       Commit: answered(async (request, call) => {
         const answer = await service.commit(callerOf(call), request);
-        return { outcome: outcomeMessage(answer), ...(answer.mayGroup && { mayGroup: true }) };
+        return { outcome: outcomeMessage(answer) };
       }),
       Abort: answered(async ({ transaction }, call) => ({
         outcome: outcomeMessage(await service.abort(callerOf(call), transaction)),

@@ -11,7 +11,6 @@ import type {
   BeginRequest,
   Begun,
   Caller,
-  CommitAnswer,
   CommitRequest,
   Executed,
   ExecuteRequest,
@@ -101,9 +100,9 @@ export class RemoteTransactions implements TransactionService {
     return outcome && outcomeFrom(outcome);
   }
 
-  async commit(caller: Caller, request: CommitRequest): Promise<CommitAnswer> {
+  async commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome> {
     const answer = await this.connection.call(coordinator.Commit, request, caller);
-    return answer.mayGroup ? { ...outcomeIn(answer), mayGroup: true } : outcomeIn(answer);
+    return outcomeIn(answer);
   }
 
   async abort(caller: Caller, transaction: string): Promise<TransactionOutcome> {

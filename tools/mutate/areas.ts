@@ -356,12 +356,10 @@ export const areas: Readonly<Record<string, Area>> = {
     reloaded: ["coordinator", "test/coordinator", "participant", `test/${resources}`, databases],
   },
   transactions: {
-    sources: ["coordinator/transactions", "runtime/timers/commit-groups.ts"],
+    sources: ["coordinator/transactions"],
     tests: ["test/coordinator", "test/lab/testing/default-key-home.test.ts"],
     nearest: {
       "coordinator/transactions/deadlocks": ["test/coordinator/transactions/deadlocks.test.ts"],
-      "runtime/timers/commit-groups": ["test/coordinator/transactions/group-commit.test.ts"],
-      "coordinator/transactions/group-commit": ["test/coordinator/transactions/group-commit.test.ts"],
     },
   },
   runs: {

@@ -314,14 +314,6 @@ export class Tickets {
     return null;
   }
 
-  /** Whether each of its branches has a shared ticket, or one in its database. Only those report even short lock waits. */
-  reportsShortWaits(session: Session): boolean {
-    const inSql = [...(this.bySession.get(session)?.values() ?? [])].filter(
-      (each) => (each.joinsInSql && !each.hasWorked) || this.sharing.has(session, each.participant),
-    );
-    return inSql.length > 0 && new Set(inSql.map(({ participant }) => participant)).size === session.branches.size;
-  }
-
   /** Why the transaction can't commit; null: no holder is missing, as far as the coordinator knows. */
   whyUnfinished(session: Session): Cause | null {
     for (const { state, joinsInSql, participant, number } of this.bySession.get(session)?.values() ?? []) {

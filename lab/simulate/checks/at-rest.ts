@@ -63,9 +63,6 @@ const kept: ReadonlySet<string> = new Set([
   "ids.first",
   // Clients may keep ids for as long as they like.
   "ids.blocks",
-  "groupCommit.groups.traffic",
-  // The latest ten.
-  "groupCommit.waiters",
   "closed.age",
   "closed.earlier.settled",
   "up",

@@ -15,8 +15,8 @@ export interface SqliteResourceOptions extends SqliteSettings {
   readonly busyMs?: number;
   /** Whether the write lock is kept while a branch is prepared (write-turns/write-hold.ts). Default: false. */
   readonly holdsWriteLock?: boolean;
-  /** For tests: "alone" plans no branch, and "grouped" means the same. Default: the cheapest way that fits. */
-  readonly ways?: "cheapest" | "grouped" | "alone";
+  /** For tests: "alone" plans no branch. Default: the cheapest way that fits. */
+  readonly ways?: "cheapest" | "alone";
   /** Runs statements that may take long. Default: just runs them. */
   readonly watch?: <Result>(statement: string, run: () => Result) => Result;
   /** Writes from outside nemcon to what prepared branches hold: triggers refuse them, or they are only noticed. Default: refused. */
@@ -37,5 +37,5 @@ export interface SqliteResourceOptions extends SqliteSettings {
   readonly onTablesChanged?: (changes: readonly TableChange[]) => void;
 }
 
-/** planned: by SELECTs, nothing written; alone: tried out in a savepoint of its own. No call is counted as grouped. */
-export type PreparePath = "planned" | "grouped" | "alone";
+/** planned: by SELECTs, nothing written; alone: tried out in a savepoint of its own. */
+export type PreparePath = "planned" | "alone";

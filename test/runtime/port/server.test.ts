@@ -250,7 +250,7 @@ test("a shutdown lasts until calls are answered, and ends streams that have no e
   expect(fromServiceError(error)).toMatchObject({ reason: "SHUTTING_DOWN" });
   expect(isOver).toBe(false);
   finish();
-  expect(await committed).toEqual({ outcome: null, mayGroup: false });
+  expect(await committed).toEqual({ outcome: null });
   await over;
 });
 

@@ -45,7 +45,7 @@ import type { WorkSession } from "./session.ts";
 const ONE_ROW = packResults([{ rowsAffected: 1, columns: [], rows: [] }]);
 
 export class Executor {
-  readonly ways: Record<PreparePath, number> = { planned: 0, grouped: 0, alone: 0 };
+  readonly ways: Record<PreparePath, number> = { planned: 0, alone: 0 };
   private readonly options: SqliteResourceOptions;
   private readonly tables: SqliteTables;
   private readonly open: OpenBranches;

@@ -5,10 +5,8 @@ import type { Outcome as _nemcon_v1_Outcome, Outcome__Output as _nemcon_v1_Outco
 
 export interface CommitResponse {
   'outcome'?: (_nemcon_v1_Outcome | null);
-  'mayGroup'?: (boolean);
 }
 
 export interface CommitResponse__Output {
   'outcome': (_nemcon_v1_Outcome__Output | null);
-  'mayGroup': (boolean);
 }

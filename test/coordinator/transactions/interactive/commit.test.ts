@@ -197,34 +197,3 @@ test.for([
   await expect(stage.commit({ id })).rejects.toMatchObject({ reason });
   await expect(stage.abort({ id })).rejects.toMatchObject({ reason });
 });
-
-/** A transaction whose service joins in the database of `a`. */
-async function withTicketInSql(stage: Stage) {
-  stage.a.joinsInSql();
-  const session = stage.begin();
-  await stage.ticket(session);
-  return session;
-}
-
-test("a client may group its commits only after one whose every branch has a ticket in its database", async () => {
-  const stage = new Stage();
-  expect(await stage.commit(await withTicketInSql(stage))).toMatchObject({ answer: COMMITTED, mayGroup: true });
-  expect(await stage.commit(stage.begin())).not.toHaveProperty("mayGroup");
-  const mixed = await withTicketInSql(stage);
-  await stage.calls.parties.leave(sender("bob"), { ticket: await stage.joined(mixed, "bob", "b"), failed: "" });
-  expect(await stage.commit(mixed)).toEqual({ kind: "own", transaction: mixed.id, answer: COMMITTED });
-  stage.a.votesNo("CONSTRAINT");
-  expect(await stage.commit(await withTicketInSql(stage))).not.toHaveProperty("mayGroup");
-});
-
-test("under load a commit with tickets waits for others, unless its client has grouped it", async () => {
-  const stage = new Stage();
-  const [waiting, grouped] = [await withTicketInSql(stage), await withTicketInSql(stage)];
-  await stage.pass(300);
-  for (let count = 0; count < 30; count += 1) await stage.commit(await withTicketInSql(stage));
-  expect(await stage.commit(waiting)).toBe(WAITING);
-  const request = { transaction: grouped.id, timeoutMs: 0, value: "", isGrouped: true };
-  expect(await stage.settled(stage.calls.commit(sender("ann"), request))).toMatchObject({ answer: COMMITTED });
-  await stage.pass(30);
-  expect(await stage.status(waiting)).toMatchObject({ state: "committed" });
-});

@@ -4,7 +4,6 @@ import { compileFunction } from "node:vm";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { enlist, NemconError, type EnlistOptions } from "../../../../orm/index.ts";
-import { CommitGroups } from "../../../../runtime/timers/index.ts";
 import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
 import { TICKET } from "../../../orm/recording.ts";
 import { inSoak } from "../../../support/counts.ts";
@@ -65,22 +64,6 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
       });
       expect(kindsOf(outcomes)).toEqual(["committed"]);
       expect(both.map(({ metric }) => [metric("reruns_total"), metric("connections")]).flat()).toEqual([0, 0, 0, 0]);
-    });
-
-    test("a client's commit waits for its group, and groups go on only if the work has joined in the database", async () => {
-      const [{ service, put }] = await two({ route });
-      const group = Promise.withResolvers<void>();
-      using join = vi.spyOn(CommitGroups.prototype, "join").mockReturnValue(group.promise);
-      using suspend = vi.spyOn(CommitGroups.prototype, "suspend");
-      const onOutcome = vi.fn<(...given: unknown[]) => void>();
-      const ending = service.transact(() => put("lamp")).then(onOutcome);
-      await until("the commit waits", () => join.mock.calls.length > 0);
-      expect(onOutcome).not.toHaveBeenCalled();
-      group.resolve();
-      await ending;
-      expect(onOutcome.mock.lastCall).toMatchObject([{ kind: "committed" }]);
-      expect(onOutcome.mock.lastCall?.[0]).not.toHaveProperty("mayGroup");
-      expect([join.mock.calls.length, suspend.mock.calls.length]).toEqual([1, route === "own" ? 0 : 1]);
     });
 
     test("a burst on one row needs no rerun, though its holder calls again while the waiters fill the pool", async () => {

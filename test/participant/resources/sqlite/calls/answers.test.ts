@@ -302,9 +302,8 @@ describe("a branch that has lost to another program", () => {
 
 describe("the way of a call", () => {
   test.each([
-    ["cheapest", { planned: 4, grouped: 0, alone: 1 }],
-    ["grouped", { planned: 0, grouped: 0, alone: 5 }],
-    ["alone", { planned: 0, grouped: 0, alone: 5 }],
+    ["cheapest", { planned: 4, alone: 1 }],
+    ["alone", { planned: 0, alone: 5 }],
   ] as const)("under the setting %s is counted", (ways, counts) => {
     const bench = new Bench(SHOP, ways);
     onTestFinished(() => bench.close());

@@ -100,7 +100,7 @@ describe.each(["cheapest", "alone"] as const)("%s", (ways) => {
 test("an update of one row by its rowid is planned with a key, too", () => {
   const bench = new Bench(SCHEMA);
   bench.prepareAll([{ transaction: id(1), operations: add(1), key: key("a") }]);
-  expect(bench.resource.ways).toEqual({ planned: 1, grouped: 0, alone: 0 });
+  expect(bench.resource.ways).toEqual({ planned: 1, alone: 0 });
   expect(bench.resource.locks(id(1))).toHaveLength(4);
   bench.close();
 });
