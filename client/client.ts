@@ -3,16 +3,14 @@
 import { warnOfSharedRerun } from "./shared-rerun.ts";
 import { checkArray, checkFunction, checkName, checkTime, NemconError } from "../runtime/errors/index.ts";
 import {
-  admissionIn,
   enlistedRequest,
-  ORIGIN,
   parseJsonForProgram,
+  portIn,
   Proofs,
-  RERUNS,
   toNativeOperation,
   toSqlOperation,
+  withPort,
   type NativeOption,
-  type OriginOption,
   type Parameters,
   type Result,
   type TransactRun,
@@ -32,7 +30,6 @@ import { joinWith, workIn, type JoinedTransaction } from "./join.ts";
 import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
 import {
   checkKey,
-  defaultHomeIn,
   checkOptionsOf,
   withOptions,
   type BeginOptions,
@@ -54,7 +51,7 @@ import { workOf } from "./submit/work.ts";
 const DEFAULT_TIMEOUT_MS = 10_000;
 const IN_FLIGHT = 1_024;
 const PAGE = 500;
-const OF_BATCH = { [RERUNS]: { isWanted: () => false, obstacle: async () => null, isAlwaysRepeated: true } };
+const OF_BATCH = { reruns: { isWanted: () => false, obstacle: async () => null, isAlwaysRepeated: true } };
 
 /** The network and the clock of a client; a simulated cluster has its own. */
 export interface Surroundings {
@@ -210,13 +207,12 @@ export class ConnectedClient {
     checkFunction(work, "The transaction's callback");
     checkOptionsOf.transact(options);
     const deadline = this.deadline(options, traceContext);
-    const admission = admissionIn(options);
+    const { admission, reruns, defaultKeyAt } = portIn(options);
     if (admission !== undefined) await admission.enter(deadline);
     const run = async (earlier: Earlier) => {
       const { transaction, began, before } = await this.beginWithin(deadline, options, deadline, earlier);
       // A service's work must not run beside the run that holds its key.
-      if (before?.kind === "aborted" && defaultHomeIn(options) !== undefined)
-        return { outcome: before, began, wasLost: false };
+      if (before?.kind === "aborted" && defaultKeyAt !== undefined) return { outcome: before, began, wasLost: false };
       const { used } = transaction;
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
       const own: TransactRun = { transactionId: transaction.id, isOver: false, once: null };
@@ -239,6 +235,7 @@ export class ConnectedClient {
     };
     return repeat(runInTime, {
       ...options,
+      reruns,
       withdraw: () => this.budget.withdraw(),
       pause: (ms) => deadline.pause(ms),
       random: () => this.time.random(),
@@ -342,7 +339,7 @@ export class ConnectedClient {
     checkName(options.at, "The option at, the participant with the topic,");
     checkName(options.as, "The option as, the name of the consumer,");
     checkFunction(handler, "The message handler");
-    const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, { ...within, ...OF_BATCH });
+    const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, withPort(within, OF_BATCH));
     await new Consumer({ coordinators, time, connectMs, closed, transact, bodyOf }, topic, options, handler).run();
   }
 
@@ -428,14 +425,14 @@ export class ConnectedClient {
     const { protocol = this.protocol, initiator = "", key = "", keyAt, tickets, shared = [] } = options;
     checkKey(options);
     const invited = [...(tickets ?? [])];
-    const origin = (options as OriginOption)[ORIGIN];
+    const { origin, defaultKeyAt } = portIn(options);
     const request = () => ({
       protocol,
       initiator,
       since,
       key,
       keyAt: keyAt ?? "",
-      ...defaultHomeIn(options),
+      ...(defaultKeyAt !== undefined && { defaultKeyAt }),
       tickets: invited,
       ...(shared.length > 0 && { shared }),
       ...(lookUp && { lookUp }),

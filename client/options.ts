@@ -1,9 +1,8 @@
 /** The options of a client and of its calls. */
 
 import { checkName, NemconError } from "../runtime/errors/index.ts";
-import { DEFAULT_HOME } from "../runtime/values/index.ts";
 import type { TlsFiles } from "../runtime/net/index.ts";
-import type { AnswerWhen, BeginRequest } from "../service/index.ts";
+import type { AnswerWhen } from "../service/index.ts";
 import type { BudgetOptions } from "./connection/budget.ts";
 import type { ConsumeOptions } from "./messaging/consume.ts";
 import type { LockOptions } from "./messaging/lock.ts";
@@ -80,14 +79,6 @@ export interface TransactOptions extends BeginOptions {
   readonly attempts?: number;
   /** Whether `work` runs again after a CONFLICT. Default true. */
   readonly retryConflicts?: boolean;
-}
-
-type DefaultHome = Pick<BeginRequest, "defaultKeyAt">;
-
-export function defaultHomeIn(
-  options: BeginOptions & { readonly [DEFAULT_HOME]?: DefaultHome },
-): DefaultHome | undefined {
-  return options[DEFAULT_HOME];
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Runs a function in a transaction, and again from its start if the transaction aborted for a temporary reason. */
 
 import { isError } from "../runtime/errors/index.ts";
-import { announced, parseJsonForProgram, RERUNS, type RerunOption, type TransactRun } from "../runtime/values/index.ts";
+import { announced, parseJsonForProgram, type RerunRules, type TransactRun } from "../runtime/values/index.ts";
 import { afterAbort, mayRunAgain, NO_RUNS, unknown } from "../service/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import type { Transaction } from "./transaction.ts";
@@ -82,7 +82,8 @@ export interface Attempt<T> {
 
 type Run<T> = (earlier: Earlier) => Promise<Attempt<T> | null>;
 
-export interface Repetition extends RerunOption {
+export interface Repetition {
+  readonly reruns?: RerunRules | undefined;
   /** Default: no limit but the timeout. */
   readonly attempts?: number;
   /** Default true. */
@@ -101,7 +102,7 @@ export interface Repetition extends RerunOption {
  * @param run runs one attempt; null: the time was over before it could commit
  */
 export async function repeat<T>(run: Run<T>, repetition: Repetition): Promise<Transacted<T>> {
-  const { attempts = Number.POSITIVE_INFINITY, retryConflicts = true, withdraw, pause, [RERUNS]: rules } = repetition;
+  const { attempts = Number.POSITIVE_INFINITY, retryConflicts = true, withdraw, pause, reruns: rules } = repetition;
   let past = NO_RUNS;
   let last: Transacted<T> = unknown(null, "there was no time to begin a transaction");
   for (;;) {

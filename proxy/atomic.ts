@@ -16,7 +16,7 @@ import {
   type WholeResponse,
 } from "../orm/request-rules.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import { ORIGIN, originOf, RERUNS, type RequestOrigin, type RerunRules } from "../runtime/values/index.ts";
+import { originOf, withPort, type RequestOrigin, type RerunRules } from "../runtime/values/index.ts";
 import { ExpectedCalls } from "./expected-calls.ts";
 import { headerOf } from "./headers.ts";
 import { isFailure, type HeldRequest } from "./held.ts";
@@ -168,7 +168,7 @@ export class AtomicRequests {
       isWanted: () => runs.at(-1)?.ledger.wantsRerun(runs.at(-1)?.answer?.failure) === true,
       obstacle: () => Promise.all(runs.at(-1)?.calls ?? []).then(() => runs.at(-1)?.ledger.once ?? null),
     };
-    const hidden = { [RERUNS]: rules, [ORIGIN]: atomic.origin };
+    const hidden = withPort({}, { reruns: rules, origin: atomic.origin });
     const outcome = await this.expected.withTickets(
       atomic.request,
       () => runs.length > 0,

@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Branch, Client, JoinedTransaction } from "../client/index.ts";
+import type { Client, JoinedTransaction } from "../client/index.ts";
 import { decisionAtCoordinator } from "../orm/request-rules.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
 import {
@@ -14,13 +14,13 @@ import {
   CALL_PORTS_HEADER,
   callHeader,
   CallLedger,
-  CALLS,
   FailedCall,
   failureOfAnswer,
+  portOf,
   standsForCall,
   TICKET_HEADER,
   unproven,
-  type CallingBranch,
+  type BranchPort,
   type PendingWork,
   type ResponseFate,
 } from "../runtime/values/index.ts";
@@ -87,8 +87,8 @@ export class Run {
     await Promise.race([done, sleep(PENDING_MS, undefined, { signal: limit.signal }).catch(() => undefined)]);
   }
 
-  branchAt(participant: string): CallingBranch[typeof CALLS] {
-    return (this.transaction.on(participant) as Branch & CallingBranch)[CALLS];
+  branchAt(participant: string): BranchPort {
+    return portOf(this.transaction.on(participant));
   }
 
   /** @param isTraced whether the headers have a trace context that is to stay */

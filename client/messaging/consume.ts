@@ -5,7 +5,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { NemconError, Reason } from "../../runtime/errors/index.ts";
-import { BATCH_TRANSACT, type StoredMessage, type MessageBatch } from "../../runtime/values/index.ts";
+import { portIn, type MessageBatch, type StoredMessage } from "../../runtime/values/index.ts";
 import { pauseMs } from "../../runtime/timers/index.ts";
 import { runBatch, textOf, type BatchPorts, type BatchWork, type Handled } from "./batch.ts";
 import type { Coordinators } from "../connection/coordinators.ts";
@@ -146,7 +146,7 @@ export class Consumer<Body> {
 
   constructor(ports: ConsumerPorts, topic: string, options: ConsumeOptions, handler: Handler<Body>) {
     this.ports = ports;
-    const transact = Reflect.get(options, BATCH_TRANSACT) as BatchPorts["transact"] | undefined;
+    const transact = portIn(options).batchTransact as BatchPorts["transact"] | undefined;
     this.handlerPorts = transact === undefined ? ports : { time: ports.time, transact };
     this.topic = topic;
     this.options = options;

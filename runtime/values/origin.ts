@@ -17,13 +17,6 @@ export interface RequestOrigin {
 export const NO_ORIGIN: RequestOrigin = { request: "", key: "", traceId: "" };
 const MOST_CHARACTERS = 256;
 
-/** An option of `transact`. */
-export const ORIGIN: unique symbol = Symbol.for("nemcon.origin");
-
-export interface OriginOption {
-  readonly [ORIGIN]?: RequestOrigin;
-}
-
 /** A query may have a credential, so it is left out. */
 export function originOf(request: string, key = "", traceparent = ""): RequestOrigin {
   return {

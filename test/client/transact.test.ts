@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import type { Outcome } from "../../client/outcome.ts";
 import { repeat, type Earlier, type Repetition } from "../../client/transact.ts";
-import { RERUNS } from "../../runtime/values/index.ts";
 import { aborted, unknown, type AbortReason } from "../../service/index.ts";
 
 const id = "c.0001.00000001";
@@ -105,7 +104,7 @@ test.each([
 });
 
 const CHARGE = "the call POST https://pay.example";
-const rules = (more = {}) => ({ [RERUNS]: { isWanted: () => true, obstacle: async () => null, ...more } });
+const rules = (more = {}) => ({ reruns: { isWanted: () => true, obstacle: async () => null, ...more } });
 const unavailable = { ...aborted(id, "NOT_JOINED", "503"), retryable: true, isUnavailable: true } as const;
 
 test.each<[outcome: Outcome, wasLost: boolean]>([

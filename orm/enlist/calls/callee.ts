@@ -1,6 +1,5 @@
 /** A call of a scope to a named service: it gets its ticket, and its answer is judged (docs/use/aborts.md#what-a-status-does). */
 
-import type { Branch } from "../../../client/index.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import {
   acceptedIn,
@@ -12,19 +11,16 @@ import {
   isSuccess,
   malformedAccept,
   mayWrite,
-  OVERLAPS,
+  portOf,
   PROBE,
-  CALLS,
   refusalOf,
   standsForCall,
   TICKET_HEADER,
   unproven,
   type CallAnswer,
-  type OverlappingBranch,
-  type CallingBranch,
 } from "../../../runtime/values/index.ts";
 import { withoutContext } from "../core/context.ts";
-import type { TransactionScope } from "../core/scope-ports.ts";
+import type { CallScope } from "../core/scope-ports.ts";
 import { delayShutdown } from "../core/waiting-work.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import { BATCH } from "./batches.ts";
@@ -40,7 +36,7 @@ export interface CalledService {
 
 const NO_PROBE = "probe: false for its address in services";
 
-export function calleeOf(scope: TransactionScope, service: CalledService): Callee {
+export function calleeOf(scope: CallScope, service: CalledService): Callee {
   return scopeCallee(scope, (call) => {
     const accepted = acceptedIn(call.accept);
     if (accepted === null) return Promise.reject(scope.fail(malformedAccept(call.name)));
@@ -50,13 +46,13 @@ export function calleeOf(scope: TransactionScope, service: CalledService): Calle
 }
 
 /** For a call that may write, and may reach a named service without a ticket. @param names those services' addresses */
-export function misspelledCallee(scope: TransactionScope, names: readonly string[]): Callee {
+export function misspelledCallee(scope: CallScope, names: readonly string[]): Callee {
   const why = `would commit alone, since the option services names only ${names.join(", ")}. Name this address too, or call it in service.outside.`;
   return scopeCallee(scope, ({ name }) => Promise.reject(scope.refuse(`${name} ${why}`)));
 }
 
 /** @param callWithin takes the calls that begin while the scope is open */
-function scopeCallee(scope: TransactionScope, callWithin: Callee["call"]): Callee {
+function scopeCallee(scope: CallScope, callWithin: Callee["call"]): Callee {
   return {
     isInvited: (header) =>
       header === PROBE || (header !== scope.ticket && String(header).startsWith(`${scope.transactionId}~`)),
@@ -73,21 +69,22 @@ function scopeCallee(scope: TransactionScope, callWithin: Callee["call"]): Calle
 }
 
 async function invite(
-  scope: TransactionScope,
+  scope: CallScope,
   service: CalledService,
   call: WaitingCall,
   accepted: readonly number[],
 ): Promise<void> {
   try {
     const transaction = await scope.transaction(scope.home.options.client ?? service.client);
-    const branch = transaction.on(service.participant) as Branch & CallingBranch & OverlappingBranch;
+    const branch = transaction.on(service.participant);
+    const port = portOf(branch);
     const sendWith = async (ticket: string): Promise<void> => {
       scope.repeats.checkIsNew(call.name);
-      const noProof = service.needsProof ? await branch[CALLS].prove(service.name, ticket, () => call.probe()) : null;
+      const noProof = service.needsProof ? await port.prove(service.name, ticket, () => call.probe()) : null;
       if (noProof !== null && !standsForCall(noProof)) throw unproven(call.name, noProof, NO_PROBE);
       if (scope.failure !== null) throw scope.failure;
       let isRefusedRead = false;
-      const overlaps = call.mayEndEarly && noProof === null ? branch[OVERLAPS] : undefined;
+      const overlaps = call.mayEndEarly && noProof === null ? port.overlaps : undefined;
       const onAnswer: OnAnswer = (answer, part) => {
         overlaps?.noteAnswer(ticket, part === ALONE);
         scope.once ??= answer.once ?? null;
@@ -104,7 +101,7 @@ async function invite(
         await call.send({ [TICKET_HEADER]: ticket, [CALL_HEADER]: progress }, onAnswer);
       }
       // A gateway may have refused it. A read can be repeated within this run, and needs no service that joins.
-      if (isRefusedRead) await branch[CALLS].returnTicket(ticket);
+      if (isRefusedRead) await port.returnTicket(ticket);
     };
     const invited = branch.invite((ticket) =>
       sendWith(ticket).catch((thrown: unknown) => {
@@ -120,7 +117,7 @@ async function invite(
 }
 
 /** A refusal only marks the transaction, so that the application can still answer it with its own error or response. */
-function noteRefusal(scope: TransactionScope, call: string, answer: CallAnswer, why: string): void {
+function noteRefusal(scope: CallScope, call: string, answer: CallAnswer, why: string): void {
   if (invitesRepeat(answer)) scope.repeats.noteRefusal(call, answer.status);
   scope.refusedCall ??= { name: call, status: answer.status };
   scope.setRollbackOnly(new NemconError("NOT_ACTIVE", why, { cause: { status: answer.status } }));

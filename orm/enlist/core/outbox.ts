@@ -1,7 +1,7 @@
 /** A scope's messages. They leave just before its parts prepare, when no local rollback can undo them any more. */
 
 import type { Client } from "../../../client/index.ts";
-import { SEND_ALL, type MessageOperation, type MessageSender } from "../../../runtime/values/index.ts";
+import { portOf, type MessageOperation } from "../../../runtime/values/index.ts";
 import type { PendingEffect } from "./effect-ports.ts";
 
 interface UnsentMessage {
@@ -29,8 +29,8 @@ export class ScopeOutbox {
   async flush(branchOf: (at: string, client: Client | undefined) => Promise<object>): Promise<void> {
     const kept = this.messages.splice(0).filter(({ effect }) => !effect.isUndone);
     for (const [at, all] of Map.groupBy(kept, (each) => each.at)) {
-      const { [SEND_ALL]: sendAll } = (await branchOf(at, all[0]?.client)) as MessageSender;
-      for (const some of inCalls(all)) await sendAll(some);
+      const port = portOf(await branchOf(at, all[0]?.client));
+      for (const some of inCalls(all)) await port.sendAll(some);
     }
   }
 }

@@ -4,7 +4,7 @@ import { checkFunction } from "../../../runtime/errors/index.ts";
 import { warnOnce } from "../../warnings.ts";
 import { currentScope, unjoined } from "../core/context.ts";
 import { refuseWithinPlainTransaction } from "./plain-transactions.ts";
-import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
+import type { EnlistedPool, EffectScope } from "../core/scope-ports.ts";
 import { delayShutdown } from "../core/waiting-work.ts";
 import { enclosingMarks } from "./local-context.ts";
 import { AMBIGUOUS_EFFECT } from "./local-effects.ts";
@@ -14,7 +14,7 @@ type WorkOutcome = "committed" | "aborted";
 export type AfterDecision = (outcome: WorkOutcome | "unknown") => unknown;
 
 /** The latest hook of each scope, for which the next one waits. */
-const lastHooks = new WeakMap<TransactionScope, Promise<void>>();
+const lastHooks = new WeakMap<EffectScope, Promise<void>>();
 
 export function afterDecision(pool: EnlistedPool, work: AfterDecision): void {
   checkFunction(work, "The work of afterDecision");
@@ -38,23 +38,13 @@ export function afterOutcome(pool: EnlistedPool, wanted: WorkOutcome, work: () =
 }
 
 /** A scope's hooks run one after another, as an ORM runs its own. @param name for warnings */
-export function addHook(
-  pool: EnlistedPool,
-  scope: TransactionScope | undefined,
-  name: string,
-  hook: AfterDecision,
-): void {
+export function addHook(pool: EnlistedPool, scope: EffectScope | undefined, name: string, hook: AfterDecision): void {
   const before = scope && lastHooks.get(scope);
   const running = follow(pool, scope, name, before ? (outcome) => before.then(() => hook(outcome)) : hook);
   if (scope !== undefined) lastHooks.set(scope, running);
 }
 
-function follow(
-  pool: EnlistedPool,
-  scope: TransactionScope | undefined,
-  name: string,
-  work: AfterDecision,
-): Promise<void> {
+function follow(pool: EnlistedPool, scope: EffectScope | undefined, name: string, work: AfterDecision): Promise<void> {
   const running = unjoined(async () => {
     try {
       await work(scope === undefined ? "committed" : await outcomeOf(scope, name));
@@ -65,7 +55,7 @@ function follow(
   return delayShutdown(pool, running);
 }
 
-function outcomeOf(scope: TransactionScope, name: string): Promise<WorkOutcome | "unknown"> {
+function outcomeOf(scope: EffectScope, name: string): Promise<WorkOutcome | "unknown"> {
   return scope.hasCommitted().then(
     (hasCommitted) => (hasCommitted ? "committed" : "aborted"),
     (thrown: unknown) => {

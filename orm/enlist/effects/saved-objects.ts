@@ -5,10 +5,10 @@
  */
 
 import type { SavedObject } from "../core/effect-ports.ts";
-import type { TransactionScope } from "../core/scope-ports.ts";
+import type { EffectScope } from "../core/scope-ports.ts";
 
 /** @param earlier what the aborted runs have saved @throws NemconError INVALID_REQUEST */
-export function checkSavedAgain(earlier: readonly SavedObject[], scope: TransactionScope): void {
+export function checkSavedAgain(earlier: readonly SavedObject[], scope: EffectScope): void {
   const again = Map.groupBy(scope.savedObjects, ({ object }) => object);
   for (const { object, model, fields } of earlier) {
     const saves = again.get(object) ?? [];

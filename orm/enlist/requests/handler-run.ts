@@ -12,7 +12,7 @@ import { rollsBackUnderKey } from "./keys/rounds.ts";
 import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
 import { holdShutdown } from "../core/waiting-work.ts";
 import { transact } from "../transactions/transact.ts";
-import { ORIGIN, originOf, type RequestOrigin } from "../../../runtime/values/index.ts";
+import { originOf, PORT, type RequestOrigin } from "../../../runtime/values/index.ts";
 import { withTransaction, type WholeResponse } from "./keys/stored-response.ts";
 import { failureOfError, failureOfOutcome, responseTo, type RequestFailure } from "./own-answers.ts";
 import type { RequestContent } from "./keys/request.ts";
@@ -63,7 +63,7 @@ export class HandlerRun {
     const { timeoutMs, shared } = this.options;
     const options = {
       attempts: 1,
-      [ORIGIN]: this.origin,
+      [PORT]: { origin: this.origin },
       ...(key !== null && { key, keyAt: this.pool.options.participant ?? "" }),
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...(shared !== undefined && { shared }),

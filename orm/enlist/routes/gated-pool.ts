@@ -2,7 +2,7 @@
 
 import { NemconError } from "../../../runtime/errors/index.ts";
 import type { Lender } from "../core/ports.ts";
-import type { TransactionScope } from "../core/scope-ports.ts";
+import type { RouteScope } from "../core/scope-ports.ts";
 import { invalid, type EnlistOptions } from "../options.ts";
 import { EXHAUSTED_MS, Gate } from "../gate/gate.ts";
 
@@ -22,7 +22,7 @@ export class GatedPool {
   }
 
   /** A place at the gate is no connection yet: requests without a ticket may hold all of them. */
-  async take(scope: TransactionScope): Promise<object> {
+  async take(scope: RouteScope): Promise<object> {
     const { waitMs } = this;
     const [taking, givenUp] = [this.lender.take(), Promise.withResolvers<never>()];
     let seen = this.taken;

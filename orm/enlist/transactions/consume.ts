@@ -8,7 +8,7 @@ import type {
   TransactOptions,
 } from "../../../client/index.ts";
 import { checkFunction, NemconError } from "../../../runtime/errors/index.ts";
-import { BATCH_TRANSACT, type WorkWaits } from "../../../runtime/values/index.ts";
+import { withPort, type WorkWaits } from "../../../runtime/values/index.ts";
 import { currentScope, withoutContext } from "../core/context.ts";
 import { invalid } from "../options.ts";
 import { isOutage } from "../core/outage.ts";
@@ -39,7 +39,7 @@ export async function consume<Body>(
   };
   const inScope = (work: ScopedBatch, given: TransactOptions): Promise<Transacted<void>> =>
     runBatch(pool, work, { ...given, tickets: [participant] });
-  const all = { ...options, at: options.at ?? participant, [BATCH_TRANSACT]: inScope };
+  const all = withPort({ ...options, at: options.at ?? participant }, { batchTransact: inScope });
   return withoutContext(() => client.consume(topic, all, withPart));
 }
 

@@ -1,7 +1,7 @@
 /** What a service adds to the options of a keyed transaction: the key's home, and the ticket for its own pool. */
 
 import type { TransactOptions } from "../../../client/index.ts";
-import { DEFAULT_HOME } from "../../../runtime/values/index.ts";
+import { withPort } from "../../../runtime/values/index.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
 import type { RunningScope } from "../scope/scope.ts";
 
@@ -31,13 +31,8 @@ export function keyedOptions(pool: EnlistedPool, options: TransactOptions | unde
   if (options?.key === undefined || participant === undefined) return options;
   const bringsTicket =
     expectingStatements.has(pool) && options.tickets === undefined && options.initiator === undefined;
-  const home = { defaultKeyAt: participant };
-  const all = {
-    ...options,
-    ...(bringsTicket && { tickets: [participant] }),
-    ...(options.keyAt === undefined && { [DEFAULT_HOME]: home }),
-  };
+  const all = { ...options, ...(bringsTicket && { tickets: [participant] }) };
   // The spread has left out what the options inherit, such as the getters of a class.
   for (const name of NAMES) if (name in options && !(name in all)) Reflect.set(all, name, options[name]);
-  return all;
+  return options.keyAt === undefined ? withPort(all, { defaultKeyAt: participant }) : all;
 }

@@ -18,7 +18,7 @@ export const notSimulated = [
     tests: ["test/participant/outbox/", "test/integration/databases/outbox.test.ts", "test/system/outbox/"],
   },
   {
-    files: ["client/", "runtime/values/enlisted-client.ts"],
+    files: ["client/", "runtime/values/client-port.ts"],
     tests: ["test/client/", "test/integration/client/", "test/system/clients/client.test.ts"],
   },
   {

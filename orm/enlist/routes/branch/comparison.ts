@@ -6,7 +6,7 @@ import { isStronger, levelComment, type IsolationName } from "../../../../runtim
 import { Gate } from "../../gate/gate.ts";
 import { invalid } from "../../options.ts";
 import type { Lender, PartRoute } from "../../core/ports.ts";
-import type { TransactionScope } from "../../core/scope-ports.ts";
+import type { RouteScope } from "../../core/scope-ports.ts";
 import type { BranchLevel } from "./route.ts";
 import { BranchSession, type BranchOptions, type BranchPool } from "./session.ts";
 
@@ -55,12 +55,12 @@ export class ComparedPool implements BranchPool {
     this.sampleOf = sampleOf;
   }
 
-  async openRoute(scope: TransactionScope): Promise<PartRoute> {
+  async openRoute(scope: RouteScope): Promise<PartRoute> {
     return this.open(scope, await scope.ticketFor(this));
   }
 
   /** The participant is asked in each request, since it may have restarted, or the caller may have set something. */
-  async open(scope: TransactionScope, ticket: string | null): Promise<PartRoute> {
+  async open(scope: RouteScope, ticket: string | null): Promise<PartRoute> {
     const session = await BranchSession.open(scope, this.options, ticket);
     // The remedy for a refusal may be a change of the schema.
     scope.onFailure((failure) => NemconError.is(failure, "INVALID_REQUEST") && (this.sample = null));

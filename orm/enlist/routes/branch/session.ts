@@ -18,7 +18,7 @@ import {
 } from "../../../../runtime/values/index.ts";
 import { decisionAtCoordinator } from "../../core/decision.ts";
 import { invalid, type EnlistOptions } from "../../options.ts";
-import type { EnlistedPool, TransactionScope, ScopeTransaction } from "../../core/scope-ports.ts";
+import type { EnlistedPool, RouteScope, ScopeTransaction } from "../../core/scope-ports.ts";
 import { markUnverified } from "../../core/unverified.ts";
 import { LocalControl } from "./local-control.ts";
 
@@ -48,7 +48,7 @@ export interface ExpectedSettings {
 }
 
 export class BranchSession {
-  readonly scope: TransactionScope;
+  readonly scope: RouteScope;
   /** To be called when the part ends. */
   readonly leave: () => Promise<void>;
   readonly local = new LocalControl((text) => this.mustSucceed(this.sendInOrder(text, [], "query")));
@@ -65,7 +65,7 @@ export class BranchSession {
   private readonly branch: Branch;
 
   private constructor(
-    scope: TransactionScope,
+    scope: RouteScope,
     options: BranchOptions,
     ticket: string | null,
     joined: ScopeTransaction,
@@ -81,7 +81,7 @@ export class BranchSession {
   }
 
   /** Each part has a ticket of its own, by which the coordinator keeps it from undoing the work of others. */
-  static async open(scope: TransactionScope, options: BranchOptions, ticket: string | null): Promise<BranchSession> {
+  static async open(scope: RouteScope, options: BranchOptions, ticket: string | null): Promise<BranchSession> {
     if (ticket === scope.ticket) {
       const joined = await scope.transaction().catch((thrown: unknown) => Promise.reject(markUnverified(thrown)));
       return new BranchSession(scope, options, ticket, joined, () => Promise.resolve());

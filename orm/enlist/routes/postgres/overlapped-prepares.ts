@@ -4,12 +4,12 @@ import type { StatementFacts } from "../../../../runtime/sql/index.ts";
 import type { OtherParts } from "../../../other-parts.ts";
 import { warnOnce } from "../../../warnings.ts";
 import { isOutage, markOutage } from "../../core/outage.ts";
-import type { TransactionScope } from "../../core/scope-ports.ts";
+import type { RouteScope } from "../../core/scope-ports.ts";
 import type { EndOfTransaction } from "./catalog.ts";
 import type { SecondCall } from "./second-call.ts";
 
 export interface EndingPart {
-  readonly scope: TransactionScope;
+  readonly scope: RouteScope;
   readonly ticket: string | null;
   /** null: it need not look for the transaction's other parts. */
   readonly others: OtherParts | null;
@@ -45,7 +45,7 @@ export class OverlappedPrepares {
     return refusal === "" ? [] : [refusal];
   }
 
-  follow(scope: TransactionScope, prepared: Promise<void>): void {
+  follow(scope: RouteScope, prepared: Promise<void>): void {
     const failure = prepared.then(
       () => null,
       (thrown: Error) => {

@@ -8,7 +8,7 @@ import { branchOptions } from "../branch/session.ts";
 import type { Gate } from "../../gate/gate.ts";
 import type { EnlistOptions } from "../../options.ts";
 import type { Lender, PartRoute } from "../../core/ports.ts";
-import type { EnlistedPool, TransactionScope } from "../../core/scope-ports.ts";
+import type { EnlistedPool, RouteScope } from "../../core/scope-ports.ts";
 import { markUnverified } from "../../core/unverified.ts";
 import { OwnConnections } from "./own-connections.ts";
 import { samplePg } from "./sample.ts";
@@ -28,7 +28,7 @@ export class PgRoutes implements EnlistedPool {
     this.shared = remedyOf(options) === null ? new ComparedPool(lender, branchOptions(options), samplePg) : null;
   }
 
-  async openRoute(scope: TransactionScope): Promise<PartRoute> {
+  async openRoute(scope: RouteScope): Promise<PartRoute> {
     const ticket = await scope.ticketFor(this);
     if (ticket === null || !isSharedTicket(ticket)) return this.own.open(scope, ticket, new SecondCall(scope, this));
     if (this.shared === null)
@@ -41,7 +41,7 @@ export class PgRoutes implements EnlistedPool {
   }
 
   /** At any other participant, further calls would join on connections of their own, and miss this one's writes. */
-  private async checkParticipant(scope: TransactionScope): Promise<void> {
+  private async checkParticipant(scope: RouteScope): Promise<void> {
     const joined = await scope.transaction().catch((thrown: unknown) => Promise.reject(markUnverified(thrown)));
     const { participant } = joined as JoinedTransaction;
     if (participant !== this.options.participant)

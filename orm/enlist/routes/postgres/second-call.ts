@@ -9,7 +9,7 @@ import { propertyOf } from "../../../properties.ts";
 import { unseenChanges, type OtherParts } from "../../../other-parts.ts";
 import { isCancelled } from "../../core/failure-response.ts";
 import type { EnlistOptions } from "../../options.ts";
-import type { EnlistedPool, TransactionScope } from "../../core/scope-ports.ts";
+import type { EnlistedPool, RouteScope } from "../../core/scope-ports.ts";
 import { UsedTables } from "./used-tables.ts";
 
 const QUERY_CANCELED = "57014";
@@ -26,10 +26,10 @@ export function remedyOf({ route, client, participant }: EnlistOptions): string 
 }
 
 export class SecondCall {
-  private readonly scope: TransactionScope;
+  private readonly scope: RouteScope;
   private readonly pool: EnlistedPool;
 
-  constructor(scope: TransactionScope, pool: EnlistedPool) {
+  constructor(scope: RouteScope, pool: EnlistedPool) {
     this.scope = scope;
     this.pool = pool;
   }

@@ -2,7 +2,7 @@
 
 import { UnlockedReads, type StatementFacts } from "../../../../runtime/sql/index.ts";
 import { ADVISORY_LOCK } from "../../../other-parts.ts";
-import type { TransactionScope } from "../../core/scope-ports.ts";
+import type { RouteScope } from "../../core/scope-ports.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 
 /** Of the names in $2, those that are a table of $1, a view of one, or the parent of one. */
@@ -14,7 +14,7 @@ WITH RECURSIVE affected (id) AS (
     UNION ALL SELECT inhparent FROM pg_inherits WHERE inhrelid = id) wholes (whole))
 SELECT relname::text FROM affected JOIN pg_class ON oid = id WHERE lower(relname) = ANY ($2) AND relkind <> 'm'`;
 
-const ofScopes = new WeakMap<TransactionScope, UsedTables>();
+const ofScopes = new WeakMap<RouteScope, UsedTables>();
 
 export class UsedTables {
   readonly unlockedReads = new UnlockedReads();
@@ -25,7 +25,7 @@ export class UsedTables {
   /** By the identity of their database. */
   private readonly written = new Map<string, Set<string>>();
 
-  static of(scope: TransactionScope): UsedTables {
+  static of(scope: RouteScope): UsedTables {
     const used = ofScopes.get(scope) ?? new UsedTables();
     ofScopes.set(scope, used);
     return used;

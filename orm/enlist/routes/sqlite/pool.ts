@@ -5,7 +5,7 @@ import { BranchSession, type BranchOptions, type BranchPool } from "../branch/se
 import { Gate } from "../../gate/gate.ts";
 import { SingleRunQueue } from "../../gate/single-runs.ts";
 import type { PartRoute } from "../../core/ports.ts";
-import type { TransactionScope } from "../../core/scope-ports.ts";
+import type { RouteScope } from "../../core/scope-ports.ts";
 import { type OwnDatabase, pragmasOf } from "./pragmas.ts";
 import { sqliteStatement, type SqliteTarget } from "./statement.ts";
 
@@ -16,7 +16,7 @@ import { sqliteStatement, type SqliteTarget } from "./statement.ts";
 export function sqlitePool(options: BranchOptions, checkFile: () => Promise<OwnDatabase> | OwnDatabase): BranchPool {
   let pragmas: (() => string) | null = null;
   const singleRuns = new SingleRunQueue();
-  const openRoute = async (scope: TransactionScope): Promise<PartRoute> => {
+  const openRoute = async (scope: RouteScope): Promise<PartRoute> => {
     const session = await BranchSession.open(scope, options, await scope.ticketFor(pool));
     try {
       // Another kind of database would run the service's first write before its answer showed that.

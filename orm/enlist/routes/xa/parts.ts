@@ -8,7 +8,7 @@ import type { PooledMariadbConnection } from "../../../packages/mariadb.ts";
 import { pollDecision } from "../../core/decision.ts";
 import { markOutage } from "../../core/outage.ts";
 import type { Lender, PartRoute } from "../../core/ports.ts";
-import type { EnlistedPool, TransactionScope } from "../../core/scope-ports.ts";
+import type { EnlistedPool, RouteScope } from "../../core/scope-ports.ts";
 import { markUnverified } from "../../core/unverified.ts";
 import type { Gate } from "../../gate/gate.ts";
 import { GatedPool } from "../gated-pool.ts";
@@ -47,7 +47,7 @@ export class XaParts implements EnlistedPool {
     this.gate = this.pool.gate;
   }
 
-  async openRoute(scope: TransactionScope): Promise<PartRoute> {
+  async openRoute(scope: RouteScope): Promise<PartRoute> {
     const ticket = await scope.ticketFor(this);
     if (ticket === null)
       throw invalid(

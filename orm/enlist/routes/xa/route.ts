@@ -6,12 +6,12 @@ import type { PooledMariadbConnection } from "../../../packages/mariadb.ts";
 import { conflict } from "../../core/conflict.ts";
 import { markOutage } from "../../core/outage.ts";
 import type { DriverStatement, PartRoute } from "../../core/ports.ts";
-import type { TransactionScope } from "../../core/scope-ports.ts";
+import type { RouteScope } from "../../core/scope-ports.ts";
 import type { XaStatement } from "./driver.ts";
 import { PartSnapshot } from "./snapshot.ts";
 
 export interface XaRouteOptions extends Pick<PartRoute, "isolation" | "hasCommitted" | "end"> {
-  readonly scope: TransactionScope;
+  readonly scope: RouteScope;
   readonly connection: PooledMariadbConnection;
   readonly dialect: Dialect;
   /** The lines of the ticket's column unsafe_tables. */

@@ -1,11 +1,12 @@
 /**
- * All that a client and `nemcon/orm` tell each other. Neither imports the other, and they may be of different releases, so
- * these are global symbols and channels. None is public API.
+ * All that a client tells `enlist` and the proxy beyond its public API, and they tell it. A bundler may put the library into a
+ * process several times, so the port has a global symbol, and the channels have names.
  */
 
 import { channel } from "node:diagnostics_channel";
 import type { CallAnswer } from "./call-answers.ts";
 import type { CallProgress } from "./call-header.ts";
+import type { RequestOrigin } from "./origin.ts";
 import type { MessageOperation } from "./values.ts";
 
 export interface TransactRun {
@@ -34,52 +35,55 @@ interface BeforeBegin {
   enter(deadline: TransactDeadline): Promise<void>;
 }
 
-const ADMISSION = Symbol.for("nemcon.admission");
+export const PORT: unique symbol = Symbol.for("nemcon.port");
+
+/** The port's side in the options of a call. */
+export interface OptionsPort {
+  readonly admission?: BeforeBegin;
+  readonly reruns?: RerunRules;
+  readonly origin?: RequestOrigin;
+  /** The home of a key without `keyAt`. */
+  readonly defaultKeyAt?: string;
+  /** For `consume`: runs the handler's transactions in place of the client, whose `BatchPorts` has the exact type. */
+  readonly batchTransact?: (work: never, options: never) => Promise<unknown>;
+}
 
 /** Only a plain object is copied, since an instance of a class would lose its getters. */
-export function withAdmission<Options extends object>(
-  options: Options | undefined,
-  admission: BeforeBegin,
-  rerun: RerunOption = {},
-): Options {
+export function withPort<Options extends object>(options: Options | undefined, added: OptionsPort): Options {
   const isPlain = options === undefined || Object.getPrototypeOf(options) === Object.prototype;
-  const added = { ...rerun, [ADMISSION]: admission };
-  if (isPlain) return { ...options, ...added } as Options;
+  const port = { ...portIn(options ?? {}), ...added };
+  if (isPlain) return { ...options, [PORT]: port } as Options;
   // The client warns of any other value.
   if (typeof options !== "object") return options;
-  return new Proxy(options, {
-    get: (_, name): unknown => Reflect.get(Object.hasOwn(added, name) ? added : options, name),
-  });
+  return new Proxy(options, { get: (_, name): unknown => (name === PORT ? port : Reflect.get(options, name)) });
 }
 
-export function admissionIn(options: object): BeforeBegin | undefined {
-  return (options as { readonly [ADMISSION]?: BeforeBegin })[ADMISSION];
+export function portIn(options: object): OptionsPort {
+  return (options as { readonly [PORT]?: OptionsPort })[PORT] ?? {};
 }
 
-/** The option of `transact` for a key without `keyAt`. */
-export const DEFAULT_HOME: unique symbol = Symbol.for("nemcon.defaultKeyHome");
-
-export const CALLS: unique symbol = Symbol.for("nemcon.calls");
-
-/** What a client's branch has for those who send its tickets. */
-export interface CallingBranch {
-  readonly [CALLS]: {
-    /**
-     * Probes the service at an address, unless it has lately shown that it joins. To be called before a ticket is sent.
-     *
-     * @returns the answer that is no proof; null: the ticket may be sent @throws what `probe` throws
-     */
-    prove<Answer extends CallAnswer>(
-      address: string,
-      ticket: string,
-      probe: () => Promise<Answer>,
-    ): Promise<Answer | null>;
-    /** Lets the transaction commit without this ticket. If a service has joined with it, that part still counts. */
-    returnTicket(ticket: string): Promise<void>;
-  };
+/** The port's side in a client's branch. */
+export interface BranchPort {
+  readonly overlaps: PrepareOverlaps;
+  /**
+   * Probes the service at an address, unless it has lately shown that it joins. To be called before a ticket is sent.
+   *
+   * @returns the answer that is no proof; null: the ticket may be sent @throws what `probe` throws
+   */
+  prove<Answer extends CallAnswer>(
+    address: string,
+    ticket: string,
+    probe: () => Promise<Answer>,
+  ): Promise<Answer | null>;
+  /** Lets the transaction commit without this ticket. If a service has joined with it, that part still counts. */
+  returnTicket(ticket: string): Promise<void>;
+  /** Sends the messages that a request has kept. They take one round trip, and fail together. */
+  sendAll(messages: readonly MessageOperation[]): Promise<unknown>;
 }
 
-export const OVERLAPS: unique symbol = Symbol.for("nemcon.overlaps");
+export function portOf(branch: object): BranchPort {
+  return (branch as { readonly [PORT]: BranchPort })[PORT];
+}
 
 /** Says which PREPAREs may be under way while their transaction goes on (protocols §A.23). */
 export interface PrepareOverlaps {
@@ -91,13 +95,6 @@ export interface PrepareOverlaps {
   closeBesideCommit(ticket: string): boolean;
 }
 
-/** A client's branch; that of an older client lacks the member. */
-export interface OverlappingBranch {
-  readonly [OVERLAPS]?: PrepareOverlaps;
-}
-
-export const RERUNS: unique symbol = Symbol.for("nemcon.reruns");
-
 /** What only the maker of a run's calls knows of the latest run. */
 export interface RerunRules {
   /** Whether it has repeated a call whose callee was unavailable. */
@@ -106,11 +103,6 @@ export interface RerunRules {
   obstacle(): Promise<string | null>;
   /** Whether it runs again in spite of any obstacle, as a consumer promises. Default: false. */
   readonly isAlwaysRepeated?: boolean;
-}
-
-/** An option of `transact`. */
-export interface RerunOption {
-  readonly [RERUNS]?: RerunRules;
 }
 
 export interface EnlistedRequest<Client = unknown, Joined = unknown> {
@@ -140,16 +132,6 @@ export function enlistedRequest<Client, Joined>(): EnlistedRequest<Client, Joine
   requestChannel.publish(lookup);
   return lookup.request as EnlistedRequest<Client, Joined> | null;
 }
-
-export const SEND_ALL: unique symbol = Symbol.for("nemcon.send-all");
-
-/** What a client's branch has for the messages that a request has kept. They take one round trip, and fail together. */
-export interface MessageSender {
-  readonly [SEND_ALL]: (messages: readonly MessageOperation[]) => Promise<unknown>;
-}
-
-/** The option of `consume` by which an enlisted service runs the handler's transactions itself. */
-export const BATCH_TRANSACT: unique symbol = Symbol.for("nemcon.batch-transact");
 
 /** Tells a consumer whether its handler is to blame for a timeout. */
 export interface WorkWaits {
