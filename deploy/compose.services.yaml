@@ -1,4 +1,4 @@
-# The tutorial's two services, and two processes of nemcon that take over from each other (docs/operate/production.md):
+# Two enlisted services, and two processes of nemcon that take over from each other (docs/operate/production.md):
 #
 #   docker compose --file deploy/compose.services.yaml up --detach --wait
 #   curl --request POST http://127.0.0.1:3000/orders/order-1/2

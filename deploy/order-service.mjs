@@ -1,4 +1,4 @@
-// The tutorial's order service, for compose.services.yaml and kubernetes/services/: POST /orders/ID/COUNT, GET /orders/ID
+// An order service, for compose.services.yaml and kubernetes/services.yaml: POST /orders/ID/COUNT, GET /orders/ID
 import { createServer } from "node:http";
 import pg from "pg";
 import { connect } from "nemcon";

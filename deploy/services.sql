@@ -1,4 +1,4 @@
--- The databases and tables of the tutorial's two services, for psql.
+-- The databases and tables of the two services, for psql.
 CREATE DATABASE journal;
 CREATE DATABASE orders;
 CREATE DATABASE stock;

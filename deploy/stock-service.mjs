@@ -1,4 +1,4 @@
-// The tutorial's stock service, for compose.services.yaml and kubernetes/services/: POST /reserve/ITEM/COUNT
+// A stock service, for compose.services.yaml and kubernetes/services.yaml: POST /reserve/ITEM/COUNT
 import { createServer } from "node:http";
 import pg from "pg";
 import { enlist } from "nemcon/orm";

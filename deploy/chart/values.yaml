@@ -20,7 +20,7 @@ certificates:
   # nemcon: a Job runs `nemcon certificates`. cert-manager: the issuer below signs them. secret: you bring the Secrets.
   source: nemcon
   # Each caller gets the Secret RELEASE-CALLER-tls. The caller admin always exists, for `helm test` and Prometheus.
-  # The names authority and serve are taken. A caller that an upgrade leaves out loses its Secret.
+  # The names authority, serve and acceptor-… are taken. A caller that an upgrade leaves out loses its Secret.
   callers: []
   # Further names and IP addresses to which clients connect, besides those of the Service.
   hosts: []
@@ -30,8 +30,16 @@ certificates:
   # For the source cert-manager, as in { name: shop, kind: Issuer }. It has to put its authority into ca.crt.
   issuerRef: {}
   # For the source secret: the Secrets of the servers and of the caller admin, each with tls.crt, tls.key and ca.crt.
+  # An acceptor then needs such a Secret with the name RELEASE-ACCEPTOR-tls.
   serverSecret: ""
   adminSecret: ""
+
+# With 3 or 5 names that begin with acceptor-, transactions run under Paxos Commit. Keep their order, and never use a name again.
+acceptors:
+  names: []
+  # Each acceptor's persistent volume. The default class is the cluster's.
+  storage: 1Gi
+  storageClass: ""
 
 # With one pod, an eviction stops all transactions until the next pod is ready.
 replicas: 2

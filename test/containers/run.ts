@@ -52,38 +52,7 @@ const machines: Scenario = async (project, orders) => {
   return "m3";
 };
 
-const replicas: Scenario = async (project, orders) => {
-  const placedBy = async (service: string) => {
-    const log = await project.compose(`logs --no-log-prefix ${service}`);
-    return Array.from(log.matchAll(/^([\da-f-]{36}) (.*)/gm), ([, id = "", rest = ""]) => ({
-      id,
-      outcome: rest.trim(),
-    }));
-  };
-  // This command stays in the foreground until the containers are removed.
-  const ended = project.follow(" up").then(() => assert.fail("Compose has ended."));
-  const untilCommit = (service: string, from: number) =>
-    project.until(async () => (await placedBy(service)).slice(from).some(({ outcome }) => outcome === "committed"));
-  for (const service of ["orders-a", "orders-b"]) await Promise.race([untilCommit(service, 0), ended]);
-  await project.follow("kill coordinator-a orders-a");
-  // The application does not retry, so an order that meets the takeover may fail.
-  await untilCommit("orders-b", (await placedBy("orders-b")).length + 1);
-  const from = (await placedBy("orders-b")).length;
-  await project.until(async () => (await placedBy("orders-b")).length >= from + orders);
-  const placed = await placedBy("orders-b");
-  assert.deepEqual(
-    placed.slice(from).filter(({ outcome }) => outcome !== "committed"),
-    [],
-  );
-  const committed = [...placed, ...(await placedBy("orders-a"))].filter(({ outcome }) => outcome === "committed");
-  await project.until(async () => {
-    const rows = await project.sql("orders", "TABLE orders");
-    return committed.every(({ id }) => rows.includes(id));
-  });
-  return "coordinator-a";
-};
-
-const scenarios = { "compose.services.yaml": services, "compose.yaml": machines, "compose.replicas.yaml": replicas };
+const scenarios = { "compose.services.yaml": services, "compose.yaml": machines };
 for (const resolver of ["answering", "silent"] satisfies Resolver[])
   for (const [file, scenario] of Object.entries(scenarios)) {
     const skip = resolver === "silent" && resolverAddress === undefined && "It needs ENGINE=private.";

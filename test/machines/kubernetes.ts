@@ -10,7 +10,6 @@ import { attempt, run, until } from "./shell.ts";
 const LOST_NODES = Number(process.argv[2] ?? 1);
 const KUBECTL = "kubectl --namespace shop";
 const SERVERS = "--selector app.kubernetes.io/name=nemcon";
-/** The only node has two processors. */
 /** The machine is small, and its PostgreSQL has no TLS at first. */
 const SMALL = "--set resources.requests.cpu=100m,databaseSslMode=disable";
 const UPGRADE = "helm upgrade nemcon deploy/chart --namespace shop --wait --reset-then-reuse-values";
@@ -71,9 +70,7 @@ before(async () => {
 
 await test("the chart installs, and its test commits", async () => {
   assert.match(await run(page("helm install").replace("--wait", `--wait ${SMALL}`)), /committed/);
-  await run(`for name in orders stock; do
-    sed "s|image: nemcon|image: $IMAGE|; s/shop-tls/nemcon-shop-tls/" deploy/kubernetes/services/$name.yaml | ${KUBECTL} apply -f -
-  done`);
+  await run(`sed "s|image: nemcon|image: $IMAGE|" deploy/kubernetes/services.yaml | ${KUBECTL} apply -f -`);
   for (const name of ["orders", "stock"]) await settled(name);
   await until("curl --silent --fail orders.shop.svc:3000/readyz stock.shop.svc:3000/readyz");
 });
@@ -194,19 +191,54 @@ await test("orders go on after the restore drill", async (context) => {
   report(context, await ordersDuring(restore, "orders", false));
 });
 
+/** The cluster has no class that makes volumes. */
+async function addVolumes(): Promise<void> {
+  for (const name of ["one", "two", "three"]) {
+    const spec = {
+      capacity: { storage: "1Gi" },
+      accessModes: ["ReadWriteOnce"],
+      hostPath: { path: `/var/lib/${name}` },
+    };
+    const volume = { apiVersion: "v1", kind: "PersistentVolume", metadata: { name }, spec };
+    await run(`install -d -o 1000 /var/lib/${name}; echo '${JSON.stringify(volume)}' | kubectl create -f -`);
+  }
+}
+
+async function expectProtocol(protocol: string): Promise<void> {
+  await settled();
+  const submit = "nemcon tx submit --json --on orders 'SELECT 1' --on stock 'SELECT 1'";
+  const { transaction } = JSON.parse(await run(`${KUBECTL} exec deployment/nemcon -- ${submit}`));
+  assert.match(await run(`${KUBECTL} exec deployment/nemcon -- nemcon tx show ${transaction}`), RegExp(protocol));
+}
+
+await test("orders go on while acceptors are added, and one that has lost its files is replaced", async (context) => {
+  const events = async (): Promise<void> => {
+    await addVolumes();
+    await run(page("acceptor-c"));
+    await expectProtocol("paxos-commit");
+    await run(`rm -r /var/lib/{one,two,three}/acceptor-c 2>/dev/null || true
+      ${KUBECTL} delete pod nemcon-acceptors-2; ${page("acceptor-d")}`);
+    await expectProtocol("paxos-commit");
+    assert.match(await run(`${KUBECTL} exec deployment/nemcon -- nemcon members`), /acceptor-d/);
+  };
+  report(context, await ordersDuring(events));
+});
+
+await test("orders go on after a restore beside acceptors, and without them again", async (context) => {
+  await run("pg_dump $PG/journal --format custom --file journal.dump");
+  const events = async (): Promise<void> => {
+    await run(page("pg_restore"));
+    await expectProtocol("paxos-commit");
+    await run(`${UPGRADE} --set-json 'acceptors.names=[]'`);
+    await expectProtocol("2pc");
+  };
+  report(context, await ordersDuring(events, "orders", false));
+});
+
 await test("the chart installs again over the same databases, with its user's certificates", async () => {
   await run(`helm uninstall nemcon --namespace shop --wait; ${page("own-$name")}`);
   const own = "--set certificates.source=secret,certificates.serverSecret=own-serve,certificates.adminSecret=own-admin";
   assert.match(await run(page("helm install").replace("--wait", `--wait ${SMALL} ${own}`)), /committed/);
-});
-
-await test("the manifests for kustomize take the chart's place", async (context) => {
-  await run(`helm uninstall nemcon --namespace shop --wait; ${KUBECTL} delete deployment orders stock
-    cd deploy/kubernetes/services; sed -i 's/newTag: latest/newTag: "1"/' kustomization.yaml
-    sed -i '/name: POD_IP,/{h;s/{.*/{ name: PGSSLMODE, value: disable }/;G}' nemcon.yaml
-    sed -n 's/^#   //p' kustomization.yaml | bash -e`);
-  for (const name of ["nemcon", "orders", "stock"]) await settled(name);
-  report(context, await ordersDuring(() => setTimeout(1_000)));
 });
 
 await test("each example of the page has run", () => assert.deepEqual([...untaken], []));

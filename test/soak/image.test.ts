@@ -1,4 +1,4 @@
-/** The two enlisted services of deploy/ run in the built image, with the commands of their Compose file and manifests. */
+/** The two enlisted services of deploy/ run in the built image, with the commands of their Compose file. */
 
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
@@ -6,13 +6,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { parse, parseAllDocuments } from "yaml";
+import { parse } from "yaml";
 import { freePorts } from "../../runtime/process/ports.ts";
-import { condaPrograms } from "../support/conda.ts";
 import { startServer, type DatabaseServer } from "../support/database-servers.ts";
 import { buildImage, canBuildImages } from "../system/deployment/buildah.ts";
 import { Containers, deploy, type ComposeService, type Image, type Running } from "../system/deployment/containers.ts";
-import { KubernetesCluster, type Manifest } from "../system/deployment/kubernetes-cluster.ts";
 
 /** Orders commit before and after a loss, one that is sold out leaves nothing, and a repeated one counts once. */
 async function expectOrders(
@@ -89,21 +87,5 @@ describe.runIf(canBuildImages)("in the image", { timeout: 300_000 }, () => {
     await startHealthy("orders", orders);
     await expectOrders(containers, postgres, `127.0.0.1:${orders}`, () => containers.kill(first));
     expect(await second.exec(["nemcon", "members", "--coordinator", "127.0.0.1:7410"])).toBe(true);
-  });
-
-  test("the services of the manifests go on after the loss of a pod", async () => {
-    const folder = join(deploy, "kubernetes", "services");
-    const built = execFileSync(join(condaPrograms("kustomize") ?? "", "kustomize"), ["build", folder], {
-      encoding: "utf8",
-    });
-    const postgres = await startServer("postgres");
-    onTestFinished(() => postgres.close());
-    const cluster = new KubernetesCluster(image);
-    await cluster.schedule(parseAllDocuments(built).map((document) => document.toJS() as Manifest));
-    await cluster.follow(join(folder, "kustomization.yaml"), { PG: `postgres://postgres@127.0.0.1:${postgres.port}` });
-    for (const pod of cluster.pods) await cluster.run(pod);
-    const first = cluster.pods.find(({ name }) => name === "nemcon-0")!;
-    expect(await cluster.passes(first, "livenessProbe")).toBe(true);
-    await expectOrders(cluster, postgres, cluster.addresses["orders.shop.svc:3000"]!, () => cluster.lose(first));
   });
 });

@@ -9,14 +9,7 @@ export const serversFolder = process.env["SERVERS"] ?? `/tmp/nemcon-servers-${us
 
 /** The folder with a package's programs; null: it is not installed. */
 export function condaPrograms(
-  name:
-    | "kubernetes-helm"
-    | "kustomize"
-    | "litestream"
-    | "mysql-client"
-    | "mysql-server"
-    | "mysql-server-9"
-    | "postgresql",
+  name: "kubernetes-helm" | "litestream" | "mysql-client" | "mysql-server" | "mysql-server-9" | "postgresql",
 ): string | null {
   const folder = join(serversFolder, name, "bin");
   return existsSync(folder) ? folder : null;

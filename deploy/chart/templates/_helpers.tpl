@@ -3,6 +3,18 @@
 {{ dict "app.kubernetes.io/name" "nemcon" "app.kubernetes.io/instance" .Release.Name | toJson }}
 {{- end }}
 
+{{- define "nemcon.acceptorSelector" -}}
+{{ dict "app.kubernetes.io/name" "nemcon-acceptor" "app.kubernetes.io/instance" .Release.Name | toJson }}
+{{- end }}
+
+{{- define "nemcon.acceptorSet" -}}
+{{ include "nemcon.shortName" (printf "%s-acceptors" .Release.Name) }}
+{{- end }}
+
+{{- define "nemcon.acceptorHost" -}}
+{{ include "nemcon.acceptorSet" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
 {{- define "nemcon.labels" -}}
 {{ dict "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/managed-by" .Release.Service | toJson }}
 {{- end }}
@@ -11,8 +23,8 @@
 {{ .Release.Name }}.{{ .Release.Namespace }}.svc
 {{- end }}
 
-{{/* A CronJob's name has at most 52 characters. A hash keeps the names of two releases apart that are cut alike. */}}
-{{- define "nemcon.cronJobName" -}}
+{{/* The name of a CronJob or a StatefulSet has at most 52 characters. A hash keeps the names of two releases apart that are cut alike. */}}
+{{- define "nemcon.shortName" -}}
 {{ if le (len .) 52 }}{{ . }}{{ else }}{{ trunc 43 . | trimSuffix "." }}-{{ sha256sum . | trunc 8 }}{{ end }}
 {{- end }}
 
@@ -45,6 +57,10 @@
 {{/* A pod waits for the named keys, and so for the Job that fills the Secret. */}}
 {{- define "nemcon.tlsVolume" -}}
 name: tls
+{{ include "nemcon.tlsSecret" . }}
+{{- end }}
+
+{{- define "nemcon.tlsSecret" -}}
 secret:
   secretName: {{ . | quote }}
   items: [{ key: tls.crt, path: tls.crt }, { key: tls.key, path: tls.key }, { key: ca.crt, path: ca.crt }]
@@ -72,4 +88,24 @@ securityContext:
 image: {{ .Values.image | quote }}
 resources: {{ toJson .Values.resources }}
 securityContext: { readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
+{{- end }}
+
+{{/* It takes the labels of the pods that are to lie apart. */}}
+{{- define "nemcon.spread" -}}
+{{- $selector := . -}}
+topologySpreadConstraints:
+  {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+  - topologyKey: {{ . }}
+    maxSkew: 1
+    whenUnsatisfiable: ScheduleAnyway
+    labelSelector: { matchLabels: {{ $selector }} }
+  {{- end }}
+{{- end }}
+
+{{- define "nemcon.probes" -}}
+ports: [{ name: nemcon, containerPort: 7410 }, { name: probes, containerPort: 7409 }]
+startupProbe: { httpGet: { port: probes, path: /livez }, periodSeconds: 2, failureThreshold: 150 }
+# The replay of a large journal holds the process up.
+livenessProbe: { httpGet: { port: probes, path: /livez }, timeoutSeconds: 5, failureThreshold: 6 }
+readinessProbe: { httpGet: { port: probes, path: /readyz }, periodSeconds: 2, timeoutSeconds: 2 }
 {{- end }}

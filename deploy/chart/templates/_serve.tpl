@@ -11,6 +11,14 @@ args:
   - --listen={{ $any }}:7410
   - --address={{ ternary "[$(POD_IP)]" "$(POD_IP)" .Values.ipv6 }}:7410
   - --directory=/data/journals
+  {{- $acceptors := list }}
+  {{- range $index, $name := .Values.acceptors.names }}
+  {{- $pod := printf "%s-%d" (include "nemcon.acceptorSet" $) $index }}
+  {{- $acceptors = append $acceptors (printf "%s@%s.%s:7410" $name $pod (include "nemcon.acceptorHost" $)) }}
+  {{- end }}
+  {{- with $acceptors }}
+  - --acceptors={{ join "," . }}
+  {{- end }}
   {{- range concat .Values.extraArgs (.moreArgs | default list) }}
   - {{ quote . }}
   {{- end }}

@@ -5,7 +5,7 @@
 {{- range splitList "," (include "nemcon.hosts" .) }}
 {{- if regexMatch "^[0-9.]+$|:" . }}{{ $addresses = append $addresses . }}{{ else }}{{ $names = append $names . }}{{ end }}
 {{- end }}
-{{- range prepend (splitList "," (include "nemcon.callers" .)) "serve" }}
+{{- range concat (list "serve") (splitList "," (include "nemcon.callers" .)) .Values.acceptors.names }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -25,6 +25,10 @@ spec:
     {{- range $name, $_ := $.Values.databases }}
     - role://nemcon/participant/{{ $name }}
     {{- end }}
+  {{- else if has . $.Values.acceptors.names }}
+  usages: [digital signature, server auth, client auth]
+  dnsNames: [{{ include "nemcon.acceptorHost" $ }}]
+  uris: [role://nemcon/acceptor/{{ . }}]
   {{- else }}
   usages: [digital signature, client auth]
   {{- end }}

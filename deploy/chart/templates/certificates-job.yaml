@@ -14,6 +14,10 @@ template:
           - --serve={{ keys .Values.databases | sortAlpha | join "," }}
           - --hosts={{ include "nemcon.hosts" . }}
           - --callers={{ include "nemcon.callers" . }}
+          {{- $host := include "nemcon.acceptorHost" . }}
+          {{- with .Values.acceptors.names }}
+          - --acceptors={{ join (printf "@%s," $host) . }}@{{ $host }}
+          {{- end }}
           - --days={{ int .Values.certificates.days }}
         env:
           - { name: RELEASE, value: {{ quote .Release.Name }} }
@@ -28,7 +32,7 @@ template:
 {{- $labels := include "nemcon.labels" . }}
 {{- $job := include "nemcon.certificatesJob" . }}
 {{- $secrets := list }}
-{{- range concat (list "authority" "serve") (splitList "," (include "nemcon.callers" .)) }}
+{{- range concat (list "authority" "serve") .Values.acceptors.names (splitList "," (include "nemcon.callers" .)) }}
 {{- $secrets = append $secrets (printf "%s-%s-tls" $.Release.Name .) }}
 {{- end }}
 {{- range $secrets }}
@@ -57,13 +61,13 @@ subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Nam
 # A Job can't be changed. So its name follows its contents, and an upgrade or a rollback with other names runs a new one.
 apiVersion: batch/v1
 kind: Job
-metadata: { name: {{ include "nemcon.cronJobName" $name }}-{{ sha256sum $job | trunc 8 }}, labels: {{ $labels }} }
+metadata: { name: {{ include "nemcon.shortName" $name }}-{{ sha256sum $job | trunc 8 }}, labels: {{ $labels }} }
 spec:
   {{- $job | nindent 2 }}
 ---
 apiVersion: batch/v1
 kind: CronJob
-metadata: { name: {{ include "nemcon.cronJobName" $name }}, labels: {{ $labels }} }
+metadata: { name: {{ include "nemcon.shortName" $name }}, labels: {{ $labels }} }
 spec:
   schedule: {{ quote .Values.certificates.renewSchedule }}
   concurrencyPolicy: Forbid

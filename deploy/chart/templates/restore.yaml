@@ -2,7 +2,7 @@
 # It never runs by itself. After a restore of the journal database, an operator makes a Job of it.
 apiVersion: batch/v1
 kind: CronJob
-metadata: { name: {{ include "nemcon.cronJobName" (printf "%s-restore" .Release.Name) }}, labels: {{ include "nemcon.labels" . }} }
+metadata: { name: {{ include "nemcon.shortName" (printf "%s-restore" .Release.Name) }}, labels: {{ include "nemcon.labels" . }} }
 spec:
   suspend: true
   schedule: "0 0 31 2 *"

@@ -22,21 +22,11 @@ spec:
     spec:
       automountServiceAccountToken: false
       {{- include "nemcon.pod" . | nindent 6 }}
-      topologySpreadConstraints:
-        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
-        - topologyKey: {{ . }}
-          maxSkew: 1
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector: { matchLabels: {{ $selector }} }
-        {{- end }}
+      {{- include "nemcon.spread" $selector | nindent 6 }}
       containers:
         - name: nemcon
           {{- include "nemcon.serve" . | nindent 10 }}
-          ports: [{ name: nemcon, containerPort: 7410 }, { name: probes, containerPort: 7409 }]
-          startupProbe: { httpGet: { port: probes, path: /livez }, periodSeconds: 2, failureThreshold: 150 }
-          # The replay of a large journal holds the process up.
-          livenessProbe: { httpGet: { port: probes, path: /livez }, timeoutSeconds: 5, failureThreshold: 6 }
-          readinessProbe: { httpGet: { port: probes, path: /readyz }, periodSeconds: 2, timeoutSeconds: 2 }
+          {{- include "nemcon.probes" . | nindent 10 }}
           # Clients still find the pod's address for a moment after its deletion.
           lifecycle: { preStop: { sleep: { seconds: 5 } } }
       {{- include "nemcon.serveVolumes" . | nindent 6 }}

@@ -36,7 +36,9 @@ export function copyInto(root: string, from: string, to = from): void {
 export function makeSystem(root: string, programs: readonly string[], user: string): void {
   for (const file of programs) {
     copyInto(root, file, `/usr/bin/${basename(file)}`);
-    for (const [library] of shell(`ldd ${file}`).matchAll(/\/\S+/g)) copyInto(root, library);
+    // The image has no cache of the loader, which then looks only in the usual folders.
+    for (const [library] of shell(`ldd ${file}`).matchAll(/\/\S+/g))
+      copyInto(root, library, /^(\/usr)?\/lib/.test(library) ? library : `/usr/lib/${basename(library)}`);
   }
   // Native modules need parts of the C library that Node itself does not.
   for (const library of shell("dpkg --listfiles libc6").split("\n"))

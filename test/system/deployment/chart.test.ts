@@ -13,6 +13,7 @@ import { schemaFaults } from "./kubernetes-schemas.ts";
 const programs = condaPrograms("kubernetes-helm");
 const RULES = join(deploy, "../docs/prometheus-rules.yaml");
 const NEEDED = "image=nemcon,databases.orders=orders-database,databases.stock=stock-database";
+const ACCEPTORS = "acceptors.names={acceptor-a,acceptor-b,acceptor-c}";
 
 const objectsIn = (text: string) => parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
 
@@ -30,18 +31,38 @@ function render(values = "replicas=2", ...flags: string[]) {
 }
 
 describe.skipIf(programs === null && !inCi)("the chart", () => {
-  test("has the servers of the manifests for kustomize, apart from names and the headless Service", () => {
-    const rendered = render();
-    const alike = (object: unknown): unknown =>
-      JSON.parse(JSON.stringify(object).replace("nemcon-serve-tls", "serve-tls"), (key, value) =>
-        ["app.kubernetes.io/instance", "items", "clusterIP"].includes(key) ? undefined : value,
-      );
-    const manifests = objectsIn(readFileSync(join(deploy, "kubernetes/services/nemcon.yaml"), "utf8"));
-    expect(manifests).toHaveLength(3);
-    for (const { kind, spec } of manifests) {
-      expect(rendered(kind).map((each) => alike(each.spec))).toEqual([spec]);
-      expect(rendered(kind).flatMap(schemaFaults)).toEqual([]);
+  test("fits the schemas, and has no root, no writable image, and a budget and zones for each workload", () => {
+    const rendered = render(ACCEPTORS);
+    const [budgets, workloads] = [
+      rendered("PodDisruptionBudget"),
+      [...rendered("StatefulSet"), ...rendered("Deployment")],
+    ];
+    expect([...budgets, ...workloads, ...rendered("Service")].flatMap(schemaFaults)).toEqual([]);
+    expect(workloads).toHaveLength(2);
+    for (const { selector, template } of workloads.map(({ spec }) => spec)) {
+      expect(budgets.map(({ spec }) => spec.selector)).toContainEqual(selector);
+      expect(template.spec).toMatchObject({
+        securityContext: { runAsNonRoot: true },
+        containers: [{ securityContext: { readOnlyRootFilesystem: true } }],
+        topologySpreadConstraints: [{ topologyKey: "topology.kubernetes.io/zone", labelSelector: selector }, {}],
+      });
     }
+  });
+
+  test("names each acceptor's pod to the servers and to a restore, and gives each a certificate", () => {
+    const rendered = render(ACCEPTORS);
+    const named = ["a", "b", "c"].map(
+      (each, at) => `acceptor-${each}@nemcon-acceptors-${at}.nemcon-acceptors.shop.svc:7410`,
+    );
+    for (const kind of ["Deployment", "CronJob"])
+      expect(JSON.stringify(rendered(kind))).toContain(`"--acceptors=${named.join()}"`);
+    expect(rendered("Role")[0].rules[0].resourceNames).toContain("nemcon-acceptor-c-tls");
+    const issued = render(`${ACCEPTORS},certificates.source=cert-manager,certificates.issuerRef.name=a`)("Certificate");
+    expect(issued.at(-1).spec).toMatchObject({
+      secretName: "nemcon-acceptor-c-tls",
+      uris: ["role://nemcon/acceptor/acceptor-c"],
+    });
+    expect(render()("StatefulSet")).toEqual([]);
   });
 
   test.for([
@@ -49,6 +70,8 @@ describe.skipIf(programs === null && !inCi)("the chart", () => {
     [`${NEEDED},replica=3`, /replica/],
     [`${NEEDED},databases.My_Shop=a`, /My_Shop/],
     [`${NEEDED},certificates.callers={authority}`, /callers/],
+    [`${NEEDED},certificates.callers={acceptor-a}`, /callers/],
+    [`${NEEDED},acceptors.names={acceptor-a,acceptor-b}`, /acceptors/],
     [`${NEEDED},certificates.source=secret`, /needs certificates\.(server|admin)Secret/],
     [`${NEEDED},certificates.source=cert-manager`, /needs certificates.issuerRef.name/],
     [`${NEEDED},monitoring.rules=docs/prometheus-rules.yaml`, /--set-file/],
@@ -107,7 +130,12 @@ describe.skipIf(programs === null && !inCi)("the chart", () => {
     ]);
   });
 
-  test("has a pod with the proxy beside it, which fits the schemas of Kubernetes", () => {
-    expect(objectsIn(readFileSync(join(deploy, "kubernetes/proxy.yaml"), "utf8")).flatMap(schemaFaults)).toEqual([]);
+  test.for(["proxy", "services"])("has %s.yaml beside it, which fits the schemas of Kubernetes", (name) => {
+    expect(objectsIn(readFileSync(join(deploy, `kubernetes/${name}.yaml`), "utf8")).flatMap(schemaFaults)).toEqual([]);
   });
+});
+
+test("the check of schemas finds a wrong type and an unknown field", () => {
+  const service = { apiVersion: "v1", kind: "Service", spec: { ports: [{ port: "one", targetport: 1 }] } };
+  expect(schemaFaults(service)).toEqual(["/spec/ports/0/port: type", "/spec/ports/0/targetport: unknown"]);
 });

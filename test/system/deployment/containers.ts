@@ -136,14 +136,6 @@ export class Containers {
     await this.until(`${server.name} passes its probe`, probe);
   }
 
-  /** Waits for a commit of deploy/orders.mjs after those so far. @returns the order's id */
-  async nextOrder(application: Running): Promise<string> {
-    const from = application.output.length;
-    const order = (): string | undefined => /^(\S+) committed/m.exec(application.output.slice(from))?.[1];
-    await this.until("an order commits", () => order() !== undefined);
-    return order()!;
-  }
-
   /** Passes each connection on to the next of some ports of 127.0.0.1. */
   async forward(host: string, port: number, targets: () => readonly number[]): Promise<void> {
     let turn = 0;
