@@ -7,7 +7,7 @@ import { acceptorOperatorService, consoleCalls } from "../runtime/operator/index
 import {
   prepareNode,
   serveNode,
-  type NodeParts,
+  type NodeComponents,
   type PreparedNode,
   type RunningNode,
   type ServeOptions,
@@ -34,15 +34,15 @@ export async function serveAcceptor(
   input: ConfigInputs["acceptor"] & { readonly faults?: Faults },
   options: ServeOptions = {},
 ): Promise<RunningAcceptor> {
-  const { running, parts } = await serveNode(prepareAcceptor(input, options));
-  return { ...running, acceptor: parts.core };
+  const { running, components } = await serveNode(prepareAcceptor(input, options));
+  return { ...running, acceptor: components.core };
 }
 
 /** For `serveNodes`. @throws NemconError if the configuration is wrong */
 export function prepareAcceptor(
   input: ConfigInputs["acceptor"] & { readonly faults?: Faults },
   options: ServeOptions = {},
-): PreparedNode<NodeParts & { readonly core: Acceptor }> {
+): PreparedNode<NodeComponents & { readonly core: Acceptor }> {
   const fileOf = ({ directory }: AcceptorConfig) => ({ file: journalFile(directory), own: true });
   return prepareNode("acceptor", input, fileOf, options, (host, { times, limits }) => {
     const acceptor = host.closing(

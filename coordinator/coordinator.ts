@@ -1,4 +1,4 @@
-/** The coordinator as a library, without gRPC and SQLite: it joins machines, engine, ids and sessions over ports. */
+/** The coordinator as a library, without gRPC and SQLite: it joins machines, engine, ids and open transactions over ports. */
 
 import {
   protocols,
@@ -56,7 +56,7 @@ import { InteractiveCalls } from "./transactions/interactive-calls.ts";
 import { Submits } from "./transactions/submits.ts";
 import type { KeyedSubmits } from "./transactions/keys/keyed.ts";
 import { TransactionRunner, type TransactionSpans } from "./transactions/runner.ts";
-import { Sessions } from "./transactions/sessions.ts";
+import { OpenTransactions } from "./transactions/open-transactions.ts";
 import { ConvoyNotices } from "./convoys/notices.ts";
 import { ConvoyPromises } from "./convoys/promises.ts";
 import { firstSequenceOf } from "./ids/check.ts";
@@ -114,7 +114,7 @@ const ownMessages = new Set<MessageKind>([
 
 export class Coordinator {
   readonly engine: Engine;
-  readonly sessions: Sessions;
+  readonly openTransactions: OpenTransactions;
   readonly deadlocks: Deadlocks;
   readonly groups: Groups;
   readonly protocolSelector: ProtocolSelector;
@@ -203,7 +203,7 @@ export class Coordinator {
       ids: this.ids,
       scheduler,
       observer,
-      held: () => [...this.sessions.all()].map((session) => session.id),
+      held: () => [...this.openTransactions.all()].map((open) => open.id),
       neededBy: (open) => this.notices.neededBy(open),
       up: () => this.up,
       send: (to, below, except) => {
@@ -214,24 +214,24 @@ export class Coordinator {
       ask: (to, request) => network.sendBranchesRequest(to, request),
       acceptorsChanged: () => this.acceptorsChanged(),
     });
-    this.sessions = new Sessions(
+    this.openTransactions = new OpenTransactions(
       {
         clock,
         scheduler,
         send: (to, envelopes) => network.send(to, envelopes),
         isUp,
-        abandon: (session, ending) => this.runner.abandon(session, ending),
-        causeAfter: (session, said) => this.interactive.tickets.causeAfter(session, said),
+        abandon: (open, ending) => this.runner.abandon(open, ending),
+        causeAfter: (open, said) => this.interactive.tickets.causeAfter(open, said),
       },
       { idleMs: times.idleMs, resendMs: RESEND_WORK_MS },
     );
-    const { engine, ids, groups, sessions, protocolSelector } = this;
+    const { engine, ids, groups, openTransactions, protocolSelector } = this;
     this.deadlocks = new Deadlocks({
       node,
-      sessions,
+      openTransactions,
       nowMs: () => clock.nowMs(),
       reporters: this.resources.lockReporters,
-      abandon: (session, cause) => this.runner.abandon(session, cause),
+      abandon: (open, cause) => this.runner.abandon(open, cause),
     });
     const mostBranches = options.limits.participants;
     const { isInStore = () => false } = options;
@@ -244,7 +244,7 @@ export class Coordinator {
       engine,
       ids,
       groups,
-      sessions,
+      openTransactions,
     });
     const recent = (this.recent = new RecentTransactions({
       capacity: options.recent ?? 0,
@@ -258,7 +258,7 @@ export class Coordinator {
     this.queries = new Queries({
       recent,
       engine,
-      sessions,
+      openTransactions,
       checks: this.checks,
       protocolSelector,
       isUp,
@@ -267,9 +267,9 @@ export class Coordinator {
     });
     const { queries, checks, admission, downNodes, disks, resources } = this;
     this.applied = new AppliedAnswers({ engine, scheduler, resources });
-    const parts = {
+    const components = {
       engine,
-      sessions,
+      openTransactions,
       groups,
       ids,
       protocolSelector,
@@ -282,7 +282,7 @@ export class Coordinator {
       applied: this.applied,
       convoys: { after: options.convoyAfter ?? 0, resources, scheduler, notices: this.notices },
     };
-    const running = { node, times, clock, scheduler, spans: options.spans ?? null, ...parts };
+    const running = { node, times, clock, scheduler, spans: options.spans ?? null, ...components };
     this.runner = new TransactionRunner(running);
     this.interactive = new InteractiveTransactions(running, this.runner);
     this.submits = new Submits(running, this.runner, this.interactive);
@@ -290,7 +290,7 @@ export class Coordinator {
     this.clients = new ClientPresence({ scheduler, onGone: (client) => this.clientGone(client) });
     this.keyed = this.submits.keyed;
     this.interactiveCalls = new InteractiveCalls({
-      ...parts,
+      ...components,
       scheduler,
       services: engine.services,
       runner: this.runner,
@@ -394,7 +394,7 @@ export class Coordinator {
   /** Handles a message that is not for a machine. */
   private onOwnMessage(from: NodeId, envelope: Envelope): void {
     const { transaction, body } = envelope;
-    if (body.kind === "worked" || body.kind === "work-failed") this.sessions.answer(from, transaction, body);
+    if (body.kind === "worked" || body.kind === "work-failed") this.openTransactions.answer(from, transaction, body);
     else if (body.kind === "conflict" || body.kind === "lock-report") this.deadlocks.take(from, transaction, body);
     else if (body.kind === "applied") this.applied.noteApplied(transaction, from);
     else if (body.kind === "convoy-noted") this.notices.noted(from, transaction);
@@ -427,7 +427,7 @@ export class Coordinator {
     this.downNodes.end(node);
     this.closed.tell(node);
     this.engine.suspect(node, false);
-    this.sessions.reconnected(node);
+    this.openTransactions.reconnected(node);
   }
 
   onDown(node: NodeId): void {
@@ -458,9 +458,9 @@ export class Coordinator {
 
   private clientGone(client: string): void {
     const detail = "its client has no connection any more";
-    for (const session of this.sessions.all())
-      if (session.client === client)
-        this.runner.abandon(session, { reason: "IDLE_TIMEOUT", detail, participant: null });
+    for (const open of this.openTransactions.all())
+      if (open.client === client)
+        this.runner.abandon(open, { reason: "IDLE_TIMEOUT", detail, participant: null });
   }
 
   /** Whether a node has had no link for longer than a moment (down-nodes.ts). */
@@ -474,7 +474,7 @@ export class Coordinator {
    * @param isStillLost its link may return before the engine's turn. The abort would then be a TIMEOUT, which no client retries
    */
   private lost(participant: NodeId, isStillLost?: () => boolean): void {
-    this.sessions.lost(participant);
+    this.openTransactions.lost(participant);
     for (const id of this.admission.waitingFor(participant))
       this.engine.endVoting(id, this.protocolSelector.forLookup(id), isStillLost);
   }
@@ -488,8 +488,8 @@ export class Coordinator {
   retireParticipant(service: NodeId, reason: string): void {
     const node = this.engine.services.nodeOf(service);
     retireService(this.engine, service, reason, this.options.clock.calendarMs());
-    for (const session of this.sessions.all())
-      if (session.branches.has(node)) this.runner.abandon(session, unlinked([node]));
+    for (const open of this.openTransactions.all())
+      if (open.branches.has(node)) this.runner.abandon(open, unlinked([node]));
     this.lost(node);
     this.downNodes.end(node);
     for (const other of this.up) this.tellRetirements(other);
@@ -545,7 +545,7 @@ export class Coordinator {
     this.closed.end();
     this.downNodes.close();
     this.clients.close();
-    this.sessions.close();
+    this.openTransactions.close();
     this.engine.shutdown();
   }
 

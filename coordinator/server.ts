@@ -11,7 +11,7 @@ import {
   type MeasuredHttpHost,
   systemScheduler,
   type NodeHost,
-  type NodeParts,
+  type NodeComponents,
   type ReplicableNode,
   type RunningNode,
   type ServeOptions,
@@ -31,7 +31,7 @@ import type { CoordinatorNetwork } from "./network.ts";
 import { limits as fixedLimits } from "../runtime/values/index.ts";
 import type { HttpServices } from "../service/http/index.ts";
 import type { MembersRequest } from "../service/index.ts";
-import { consoleOf } from "./console/parts.ts";
+import { consoleOf } from "./console/components.ts";
 import { coordinatorsIn, Members } from "./replicas/members.ts";
 import { OtherCoordinators } from "./replicas/others.ts";
 import { ofOwnNode } from "./replicas/own-services.ts";
@@ -54,7 +54,7 @@ const ROSTER_LOOKS = 5;
 /** Of so many finished transactions it remembers start, caller, key and votes. */
 const RECENT = 10_000;
 
-type CoordinatorParts = NodeParts & {
+type CoordinatorComponents = NodeComponents & {
   readonly core: Coordinator;
   readonly clientServices: Required<Omit<HttpServices, "partHosts" | "takePendingWork">>;
 };
@@ -63,7 +63,7 @@ type CoordinatorParts = NodeParts & {
 export function prepareCoordinator(
   input: ConfigInputs["coordinator"] & { readonly faults?: Faults },
   options: ServeOptions = {},
-): ReplicableNode<CoordinatorParts> {
+): ReplicableNode<CoordinatorComponents> {
   const fileOf = ({ directory }: CoordinatorConfig) => ({ file: journalFile(directory), own: true });
   const prepared = prepareNode("coordinator", input, fileOf, options, (host, config) =>
     createHandlers(host, config, options),
@@ -95,8 +95,8 @@ export async function serveCoordinator(
 ): Promise<RunningCoordinator> {
   const prepared = prepareCoordinator(input, options);
   if (prepared.replication.config.journal === "") {
-    const { running, parts } = await serveNode(prepared);
-    return { ...running, coordinator: parts.core };
+    const { running, components } = await serveNode(prepared);
+    return { ...running, coordinator: components.core };
   }
   const replica = await serveReplica(prepared);
   return {
@@ -108,7 +108,7 @@ export async function serveCoordinator(
       return replica.own().incarnation;
     },
     get coordinator() {
-      return replica.own().parts.core;
+      return replica.own().components.core;
     },
   };
 }
@@ -117,7 +117,7 @@ async function httpOf(
   http: MeasuredHttpHost,
   node: string,
   clientServices: HttpServices,
-): ReturnType<NodeParts["http"]> {
+): ReturnType<NodeComponents["http"]> {
   const { httpListener } = await import("../service/http/index.ts");
   return httpListener({ ...http, role: "coordinator", node, services: clientServices });
 }
@@ -138,7 +138,7 @@ function followReplicas(host: NodeHost, roster: Roster): OtherCoordinators | nul
   return others;
 }
 
-function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }: ServeOptions): CoordinatorParts {
+function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }: ServeOptions): CoordinatorComponents {
   const { node, log, journal } = host;
   const { times, limits, outcomes } = config;
   const linked = new LinkedNodes(systemScheduler);
@@ -288,7 +288,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
     metrics: () => coordinator.metrics(),
     waiting: () => waitingTransactions(operated),
     isNeeded,
-    active: () => coordinator.sessions.all(),
+    active: () => coordinator.openTransactions.all(),
     serving: () => reconfiguration.follow(),
     drain: () => coordinator.drain(),
     answerWaiting: () => {

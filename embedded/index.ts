@@ -90,7 +90,7 @@ export async function embed(options: EmbedOptions): Promise<EmbeddedClient> {
     throw thrown;
   });
   // The application's own read after `transact` would otherwise run before the child has applied the commit.
-  if (child !== null) for (const { parts } of nodes) parts.core.interactive.answerWhen = "applied";
+  if (child !== null) for (const { components } of nodes) components.core.interactive.answerWhen = "applied";
   const { address } = running;
   const started: RunningPort[] = [];
   const inChild: Pick<RunningPort, "ready">[] = [];

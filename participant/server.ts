@@ -18,7 +18,7 @@ import {
   serveReplica,
   type MeasuredHttpHost,
   type NodeHost,
-  type NodeParts,
+  type NodeComponents,
   type PortOptions,
   type PreparedNode,
   type ReplicableNode,
@@ -63,7 +63,7 @@ export interface ServeParticipantOptions extends ServeOptions, Omit<PortOptions,
   readonly operations?: Readonly<Record<string, OperationFunction>>;
 }
 
-type ParticipantParts = NodeParts & { readonly core: Participant; readonly linked: ParticipantLinks };
+type ParticipantComponents = NodeComponents & { readonly core: Participant; readonly linked: ParticipantLinks };
 
 const SWEEP_MS = 60_000;
 /** Rows of closed transactions are dropped when the journal in the users' file takes more than this. */
@@ -92,8 +92,8 @@ export async function serveWithLocalServices(
   const port = { isBesideApplication, localListen, localServices, proxy: options.proxy };
   const { node, journal } = prepared.replication.config;
   if (journal === "") {
-    const { running, parts } = await serveNode(prepared, port);
-    return { ...running, participant: parts.core };
+    const { running, components } = await serveNode(prepared, port);
+    return { ...running, participant: components.core };
   }
   const replica = await serveReplica(prepared, port);
   return {
@@ -103,7 +103,7 @@ export async function serveWithLocalServices(
       return replica.own().incarnation;
     },
     get participant() {
-      return replica.own().parts.core;
+      return replica.own().components.core;
     },
   };
 }
@@ -112,7 +112,7 @@ async function httpOf(
   http: MeasuredHttpHost,
   node: string,
   clientServices: HttpServices | null,
-): ReturnType<NodeParts["http"]> {
+): ReturnType<NodeComponents["http"]> {
   const { httpListener } = await import("../service/http/index.ts");
   // Others would be taken for this participant: coordinators know them by their own certificates.
   return httpListener({ ...http, role: "participant", node, services: http.isSecure ? null : clientServices });
@@ -122,7 +122,7 @@ async function httpOf(
 export function prepareParticipant(
   input: ConfigInputs["participant"] & { readonly faults?: Faults },
   options: ServeParticipantOptions = {},
-): ReplicableNode<ParticipantParts> {
+): ReplicableNode<ParticipantComponents> {
   const prepared = prepareOwnNode(input, options);
   const config = prepared.config as ParticipantConfig;
   const { node, journal, database } = config;
@@ -143,7 +143,7 @@ export function prepareParticipant(
           log.error(error.message);
         }),
       tryTakeover: (isStandby) => takeoverObstacle(config, isStandby),
-      reach: (own, security) => new ParticipantReach(config, security, () => own()?.parts.linked),
+      reach: (own, security) => new ParticipantReach(config, security, () => own()?.components.linked),
       whyNotNew: () =>
         whyNoNewJournal(config, options.servedTogether !== undefined).catch((error: unknown) => {
           if (options.servedTogether === undefined) throw error;
@@ -163,7 +163,7 @@ function waitsForRepair(error: NemconError, { servedTogether }: ServeOptions): b
 function prepareOwnNode(
   input: ConfigInputs["participant"] & { readonly faults?: Faults },
   options: ServeParticipantOptions,
-): PreparedNode<ParticipantParts> {
+): PreparedNode<ParticipantComponents> {
   return prepareNode("participant", input, journalOf, options, (host, config) => {
     const { times } = config;
     const limits = {
@@ -250,7 +250,7 @@ function createHandlers(
     readonly messaging: Messaging;
     readonly http: HttpServices | null;
   },
-): Omit<ParticipantParts, "core" | "accepts" | "dials"> {
+): Omit<ParticipantComponents, "core" | "accepts" | "dials"> {
   const { node, log } = host;
   const { resource, queries, external, outage, server, wasCommitted = () => false, orphans, findLackingVotes } = opened;
   const outbox = openOutbox(host, config, opened, defined);

@@ -1,4 +1,4 @@
-/** Runs a request of an atomic route as one transaction: it waits at the gate, takes its key, and runs again after a conflict. */
+/** Runs a request of an atomic path as one transaction: it waits at the gate, takes its key, and runs again after a conflict. */
 
 import type { ConnectedClient } from "../client/client.ts";
 import type { Client, Outcome, Transaction } from "../client/index.ts";

@@ -3,14 +3,14 @@
 import type { IncomingMessage } from "node:http";
 import type { Outcome } from "../client/index.ts";
 
-const MOST_ROUTES = 1_000;
+const MOST_PATHS = 1_000;
 /** This bounds what a request that makes fewer calls has to give back. */
 const MOST_CALLS = 16;
-const LONGEST_ROUTE = 200;
+const LONGEST_PATH = 200;
 const PATIENCE_MS = 500;
 
 export class ExpectedCalls {
-  /** By route, the participants that its latest committed request has called. */
+  /** By method and path, the participants that its latest committed request has called. */
   private readonly latest = new Map<string, readonly string[]>();
 
   /**
@@ -23,7 +23,7 @@ export class ExpectedCalls {
     hasRun: () => boolean,
     transact: (callees: readonly string[], signal: AbortSignal | null) => Promise<Ended>,
   ): Promise<Ended> {
-    const expected = this.latest.get(routeOf(request));
+    const expected = this.latest.get(endpointOf(request));
     if (expected === undefined) return transact([], null);
     const impatience = new AbortController();
     const timer = setTimeout(() => hasRun() || impatience.abort(), PATIENCE_MS);
@@ -40,14 +40,14 @@ export class ExpectedCalls {
   }
 
   note(request: IncomingMessage, called: readonly string[]): void {
-    if (this.latest.size >= MOST_ROUTES) this.latest.clear();
-    if (called.length === 0) this.latest.delete(routeOf(request));
-    else this.latest.set(routeOf(request), called.slice(0, MOST_CALLS));
+    if (this.latest.size >= MOST_PATHS) this.latest.clear();
+    if (called.length === 0) this.latest.delete(endpointOf(request));
+    else this.latest.set(endpointOf(request), called.slice(0, MOST_CALLS));
   }
 }
 
 /** A segment with a digit is taken for an id. A wrong guess only costs time. */
-function routeOf({ method = "", url = "" }: IncomingMessage): string {
-  const [path = ""] = url.slice(0, LONGEST_ROUTE).split("?", 1);
+function endpointOf({ method = "", url = "" }: IncomingMessage): string {
+  const [path = ""] = url.slice(0, LONGEST_PATH).split("?", 1);
   return [method, ...path.split("/").map((segment) => (/\d/.test(segment) ? "" : segment))].join("/");
 }

@@ -29,7 +29,7 @@ import { finalAnswerTo, WITHOUT_TICKET } from "./hops.ts";
 import { answerJoined, REFUSED } from "./joined.ts";
 import { libraryLog } from "./libraries.ts";
 import type { ProxyOptions } from "./options.ts";
-import { AtomicRoutes } from "./routes.ts";
+import { AtomicPaths } from "./atomic-paths.ts";
 import { Runs } from "./runs.ts";
 import { Upstream, type OnUnanswered, type UpstreamOptions } from "./upstream.ts";
 
@@ -62,7 +62,7 @@ export class ApplicationProxy {
   private readonly host: ProxyHost;
   private readonly application: Upstream;
   private readonly watch: ApplicationWatch;
-  private readonly routes: AtomicRoutes;
+  private readonly atomicPaths: AtomicPaths;
   private readonly bodies: HeldBodies;
   private readonly ports: RequestPorts;
   private readonly atomic: AtomicRequests;
@@ -91,7 +91,7 @@ export class ApplicationProxy {
       onConnections: (connections) => this.atomic.noteConnections(connections),
     });
     this.watch = new ApplicationWatch(options.application);
-    this.routes = new AtomicRoutes(options.atomic, options.exceptions);
+    this.atomicPaths = new AtomicPaths(options.atomic, options.exceptions);
     this.bodies = new HeldBodies(options);
     const runs = new Runs(this.application, participant, client, options);
     this.ports = { participant, client, runs, noteFailure: (held, ...rest) => this.noteFailure(held.request, ...rest) };
@@ -182,7 +182,7 @@ export class ApplicationProxy {
     if (final !== null) return send(response, final);
     const ticket = headerOf(request, TICKET_HEADER);
     if (ticket === PROBE) return send(response, REFUSED);
-    const isAtomic = this.routes.has(request.method ?? "", request.url ?? "");
+    const isAtomic = this.atomicPaths.has(request.method ?? "", request.url ?? "");
     const ignoresKey = isAtomic && ticket !== undefined && KEY_HEADER in request.headers;
     if (ignoresKey && progressIn(headerOf(request, CALL_HEADER)).isKeyed !== true)
       return send(response, wholeOf(KEY_WITHOUT_HOLDER));

@@ -1,7 +1,7 @@
 /** Reads the flags of `sidecar --proxy` (docs/use/sidecar.md#transactions-by-a-proxy). */
 
 import { usage } from "../runtime/errors/index.ts";
-import { prefixOf } from "./routes.ts";
+import { prefixOf } from "./atomic-paths.ts";
 
 export interface Callee {
   /** The loopback port that the application calls in place of `origin`. */

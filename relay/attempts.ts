@@ -1,9 +1,9 @@
 /**
  * Decides when a relay with several requests at once sends a message again, and whether a failure is the message's fault.
  *
- * A retry is witnessed if the receiver has accepted another message that was sent after this one had failed. Messages
- * without a witness take turns as probes, so an outage costs the receiver few requests. A retry uses up an attempt only if
- * its witness was delivered for the first time: an inbox accepts repeats even while the handler behind it is broken.
+ * A retry follows a later success if the receiver has accepted another message that was sent after this one had failed. Messages
+ * without a later success take turns as probes, so an outage costs the receiver few requests. A retry uses up an attempt only if
+ * that other message was delivered for the first time: an inbox accepts repeats even while the handler behind it is broken.
  *
  * Keys that keep up go first, then keys that catch up after failures, then retries. So that neither of the last two groups
  * starves, each goes ahead of waiting messages for a small share of the time.
@@ -37,12 +37,12 @@ interface Failures {
   notBeforeMs: number;
   why: string;
   count: number;
-  /** How often its pause has doubled, which it does with each witnessed retry. */
+  /** How often its pause has doubled, which it does with each retry that follows a later success. */
   doublings: number;
   /** The attempts that the message has used up. */
   countedFailures: number;
-  /** A witness needs a higher request number. */
-  witnessAfter: number;
+  /** A later success needs a higher request number. */
+  successAfter: number;
 }
 
 interface Due {
@@ -54,7 +54,7 @@ interface Due {
 interface Candidates {
   keepingUp: Pending | null;
   catchingUp: Pending | null;
-  witnessed: Due | null;
+  afterSuccess: Due | null;
   probe: Due | null;
 }
 
@@ -99,10 +99,10 @@ export class Attempts {
   begin(heads: readonly Pending[], nowMs: number): Attempt | null {
     if (nowMs < this.pausedUntilMs) return null;
     const { catchUpShare, retryShare } = this;
-    const { keepingUp, catchingUp, witnessed, probe } = this.candidates(heads, nowMs);
+    const { keepingUp, catchingUp, afterSuccess, probe } = this.candidates(heads, nowMs);
     const hasOnlyRetries = keepingUp === null && catchingUp === null;
-    if (witnessed !== null && (hasOnlyRetries || retryShare.hasRoom(nowMs)))
-      return this.attempt(witnessed.pending, nowMs, retryShare, hasOnlyRetries);
+    if (afterSuccess !== null && (hasOnlyRetries || retryShare.hasRoom(nowMs)))
+      return this.attempt(afterSuccess.pending, nowMs, retryShare, hasOnlyRetries);
     if (catchingUp !== null && (keepingUp === null || catchUpShare.hasRoom(nowMs)))
       return this.attempt(catchingUp, nowMs, catchUpShare, keepingUp === null);
     if (keepingUp !== null) return this.attempt(keepingUp, nowMs, null, false);
@@ -124,7 +124,7 @@ export class Attempts {
     this.downSinceMs = null;
   }
 
-  /** @returns whether the message is to be parked. An operator's retry has one attempt, which needs no witness. */
+  /** @returns whether the message is to be parked. An operator's retry has one attempt, which needs no later success. */
   noteFailed(attempt: Attempt, trouble: Trouble, nowMs: number): boolean {
     const { pending, followsOtherSuccess, countsTowardParking } = attempt;
     settleShare(attempt, nowMs);
@@ -136,7 +136,7 @@ export class Attempts {
       count: 0,
       doublings: 0,
       countedFailures: 0,
-      witnessAfter: this.sent,
+      successAfter: this.sent,
     };
     const failures = this.failures.get(pending) ?? first;
     this.failures.set(pending, failures);
@@ -149,7 +149,7 @@ export class Attempts {
       this.downSinceMs ??= nowMs;
     if (followsOtherSuccess) {
       failures.doublings += 1;
-      failures.witnessAfter = this.sent;
+      failures.successAfter = this.sent;
     }
     if (trouble.kind === "unavailable") {
       failures.notBeforeMs = nowMs + (trouble.retryAfterMs ?? 0);
@@ -165,7 +165,7 @@ export class Attempts {
   }
 
   private candidates(heads: readonly Pending[], nowMs: number): Candidates {
-    const next: Candidates = { keepingUp: null, catchingUp: null, witnessed: null, probe: null };
+    const next: Candidates = { keepingUp: null, catchingUp: null, afterSuccess: null, probe: null };
     let failedWeight = 0;
     for (const pending of heads) {
       const failures = this.failures.get(pending);
@@ -177,10 +177,10 @@ export class Attempts {
       failedWeight += pending.weight;
       const dueMs = Math.max(failures.notBeforeMs, failures.lastMs + pauseMs(failures.doublings));
       if (nowMs < dueMs) continue;
-      if (this.lastAccepted > failures.witnessAfter) next.witnessed = longerDue(next.witnessed, { pending, dueMs });
+      if (this.lastAccepted > failures.successAfter) next.afterSuccess = longerDue(next.afterSuccess, { pending, dueMs });
       else next.probe = longerDue(next.probe, { pending, dueMs: failures.lastMs + pauseMs(failures.count) });
     }
-    // A window full of failed messages would have no witnesses left, so its second half is used slowly.
+    // A window full of failed messages would have no later successes, so its second half is used slowly.
     const mayTryNew = failedWeight < WINDOW_WEIGHT / 2 || nowMs >= this.lastNewMs + LONGEST_PROBE_PAUSE_MS;
     return mayTryNew ? next : { ...next, keepingUp: null, catchingUp: null };
   }
@@ -190,7 +190,7 @@ export class Attempts {
     share?.noteBegun();
     if (!this.failures.has(pending)) this.lastNewMs = begunMs;
     const followsOtherSuccess = share === this.retryShare;
-    const countsTowardParking = this.lastHandled > (this.failures.get(pending)?.witnessAfter ?? this.sent);
+    const countsTowardParking = this.lastHandled > (this.failures.get(pending)?.successAfter ?? this.sent);
     return { pending, number: this.sent, begunMs, share, isSpare, followsOtherSuccess, countsTowardParking };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * NATS JetStream: each message gets into the stream once. It is only accepted behind the subject's last message, whose
- * marks say how far the relay has come. Where the stream has removed that message, as a work queue does, `Nats-Msg-Id`
+ * positions say how far the relay has come. Where the stream has removed that message, as a work queue does, `Nats-Msg-Id`
  * lets the server recognize a repetition, but only within the stream's window for duplicates.
  */
 
@@ -12,8 +12,8 @@ import { NemconError } from "../runtime/errors/index.ts";
 import { cloudEvent, uniqueId } from "./event.ts";
 import { connectionOptions } from "./nats-access.ts";
 import { TooLarge, troubleOf } from "./nats-errors.ts";
-import { isInStream, markName, marksWith, type Marks } from "./marks.ts";
-import { headersOf, marksOf } from "./nats-marks.ts";
+import { isInStream, laneName, positionsWith, type LanePositions } from "./positions.ts";
+import { headersOf, positionsOf } from "./nats-positions.ts";
 import { isMissing } from "./nats-search.ts";
 import { sourceText } from "./source.ts";
 import type { Answer, Lane, Source, Target, TargetOptions } from "./target.ts";
@@ -22,7 +22,7 @@ import type { Answer, Lane, Source, Target, TargetOptions } from "./target.ts";
 const CONNECT_MS = 10_000;
 /** How often in a row another writer may be faster before the relay pauses. */
 const MOST_RACES = 20;
-/** What a stream stores of a message besides its subject, marks and payload, at most. */
+/** What a stream stores of a message besides its subject, positions and payload, at most. */
 const OVERHEAD_BYTES = 256;
 
 /** The subject, as the relay saw it last. */
@@ -33,7 +33,7 @@ interface Known {
   readonly mostBytes: number;
   /** The number of its last message in the stream; 0: there is none. */
   readonly sequence: number;
-  readonly marks: Marks;
+  readonly positions: LanePositions;
 }
 
 export class JetStream implements Target {
@@ -112,8 +112,8 @@ export class JetStream implements Target {
   private async publish(known: Known, message: ReceivedMessage, lane: Lane, payload: Buffer): Promise<Known | null> {
     const { source, subject } = this;
     if (await this.has(known, message, lane)) return known;
-    const marks = marksWith(known.marks, source, lane, message);
-    const { head, sizeBytes } = headersOf(marks, source, message.position);
+    const positions = positionsWith(known.positions, source, lane, message);
+    const { head, sizeBytes } = headersOf(positions, source, message.position);
     // A stream that discards old messages would acknowledge this one, and then discard it with all the others.
     if (payload.length + subject.length + sizeBytes + OVERHEAD_BYTES > known.mostBytes)
       throw new TooLarge(`the stream's max_bytes is ${known.mostBytes}`);
@@ -125,18 +125,18 @@ export class JetStream implements Target {
     });
     // A duplicate without a number is one of a message that has not been stored yet, and may never be.
     if (seq === 0) throw new Error("an earlier copy of the message is still in flight");
-    return duplicate ? null : { ...known, sequence: seq, marks };
+    return duplicate ? null : { ...known, sequence: seq, positions };
   }
 
   private async has(
-    { manager, stream, sequence, marks }: Known,
+    { manager, stream, sequence, positions }: Known,
     message: ReceivedMessage,
     lane: Lane,
   ): Promise<boolean> {
     const { source, subject } = this;
-    if (!isInStream(marks, source, lane, message)) return false;
+    if (!isInStream(positions, source, lane, message)) return false;
     const from = (seq: number) => manager.streams.getMessage(stream, { seq, next_by_subj: subject } as MsgRequest);
-    return !(await isMissing({ sequence, from }, markName(sourceText(source), lane), message));
+    return !(await isMissing({ sequence, from }, laneName(sourceText(source), lane), message));
   }
 
   private async look(): Promise<Known> {
@@ -147,13 +147,13 @@ export class JetStream implements Target {
     if (stream === undefined)
       throw new Error(`no stream has this subject. Create one: nats stream add ORDERS --subjects ${subject}`);
     const last = await manager.streams.getMessage(stream, { last_by_subj: subject });
-    const marks = last === null ? new Map() : marksOf(last);
-    if (marks === null)
+    const positions = last === null ? new Map() : positionsOf(last);
+    if (positions === null)
       throw new Error("its last message is not a relay's. Choose a subject that only relays write to");
     // The relay's user need not have the right to ask.
     const info = await manager.streams.info(stream).catch(() => null);
     const mostBytes = info !== null && info.config.max_bytes > 0 ? info.config.max_bytes : Number.POSITIVE_INFINITY;
-    return { manager, stream, mostBytes, sequence: last?.seq ?? 0, marks };
+    return { manager, stream, mostBytes, sequence: last?.seq ?? 0, positions };
   }
 
   private explain(thrown: unknown): string {

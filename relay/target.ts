@@ -2,7 +2,7 @@
 
 import type { ReceivedMessage } from "../client/index.ts";
 import { NemconError } from "../runtime/errors/index.ts";
-import type { Lane } from "./marks.ts";
+import type { Lane } from "./positions.ts";
 import type { Source } from "./source.ts";
 
 export type { Lane, Source };

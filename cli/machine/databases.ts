@@ -10,7 +10,7 @@ import {
   serveNodes,
   serveReplica,
   type Misconfiguration,
-  type NodeParts,
+  type NodeComponents,
   type ServeOptions,
 } from "../../runtime/node/index.ts";
 import type { Head } from "../../runtime/shared-journal/index.ts";
@@ -44,7 +44,7 @@ export async function serveDatabases(
     warnOfConnections().catch(() => undefined);
     const main = prepareCoordinator(coordinator, optionsOf("coordinator", coordinator));
     const neighbours = participants.map((config) => prepareParticipant(config, optionsOf("participant", config)));
-    if (journal === "") return (await serveNodes<NodeParts>([main, ...neighbours])).running;
+    if (journal === "") return (await serveNodes<NodeComponents>([main, ...neighbours])).running;
     return (await serveReplica({ ...main, replication: { ...main.replication, whyNotNew } }, { neighbours })).running;
   }
 

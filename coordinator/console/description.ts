@@ -48,7 +48,7 @@ export class CoordinatorDescription implements DescribedRole {
 
   describe(): proto.DescribeResponse {
     const nowMs = this.clock.calendarMs();
-    const long = [...this.coordinator.sessions.all()].filter(({ sinceMs }) => nowMs - sinceMs > LONG_OPEN_MS);
+    const long = [...this.coordinator.openTransactions.all()].filter(({ sinceMs }) => nowMs - sinceMs > LONG_OPEN_MS);
     const [oldest] = long.toSorted((a, b) => a.sinceMs - b.sinceMs);
     const { node: coordinator } = this.operated;
     const open = { state: "active", coordinator, coordinatorConnected: true, stuck: true, count: long.length };

@@ -1,21 +1,21 @@
 /** The services of whichever node a replica has as its own when a request comes. */
 
-import type { NodeParts, PresentNode } from "../../runtime/node/index.ts";
+import type { NodeComponents, PresentNode } from "../../runtime/node/index.ts";
 import type { Caller } from "../../service/index.ts";
 
 type Methods = Record<string, (caller: Caller, ...rest: unknown[]) => unknown>;
 
 /** Requests that are open when the node goes fail. @param own may throw */
-export function ofOwnNode<Parts extends NodeParts, Service extends object>(
-  own: () => PresentNode<Parts>,
-  serviceOf: (parts: Parts) => Service,
+export function ofOwnNode<Components extends NodeComponents, Service extends object>(
+  own: () => PresentNode<Components>,
+  serviceOf: (components: Components) => Service,
 ): Service {
   const call = (method: string, caller: Caller, rest: unknown[]): unknown => {
-    const { parts, calls } = own();
+    const { components, calls } = own();
     const gone = new AbortController();
     const ended = calls.add((error) => gone.abort(error));
     const signal = caller.signal === null ? gone.signal : AbortSignal.any([caller.signal, gone.signal]);
-    const answer = (serviceOf(parts) as Methods)[method]?.(
+    const answer = (serviceOf(components) as Methods)[method]?.(
       Object.create(caller, { signal: { value: signal } }) as Caller,
       ...rest,
     );

@@ -6,15 +6,15 @@ import type { ReplicaReach } from "../../runtime/node/index.ts";
 import type { Coordinator } from "../coordinator.ts";
 
 interface LinkedCoordinator {
-  readonly parts: { readonly core: Pick<Coordinator, "engine" | "groups"> };
+  readonly components: { readonly core: Pick<Coordinator, "engine" | "groups"> };
   readonly links: { isUp(node: string): boolean };
 }
 
 /** No node can have this name. */
 const ACCEPTORS = "a majority of the acceptors";
 
-function lacksAcceptors({ parts, links }: LinkedCoordinator): boolean {
-  const all = parts.core.groups.members();
+function lacksAcceptors({ components, links }: LinkedCoordinator): boolean {
+  const all = components.core.groups.members();
   return all.length > 0 && 2 * all.filter((each) => links.isUp(each.node)).length <= all.length;
 }
 
@@ -36,8 +36,8 @@ export function coordinatorReach(
   // Two processes that are cut off from each other may each hold some of the participants, and then neither reaches more
   // than the other. So no participant counts without the first one, and all names gather where that one is.
   const [first] = servedTogether.toSorted();
-  const lacksFirst = ({ parts, links }: LinkedCoordinator): boolean =>
-    first !== undefined && !links.isUp(parts.core.engine.services.nodeOf(first));
+  const lacksFirst = ({ components, links }: LinkedCoordinator): boolean =>
+    first !== undefined && !links.isUp(components.core.engine.services.nodeOf(first));
   const isLacking = (need: string): boolean => {
     const node = own();
     if (node === undefined) return true;
@@ -47,7 +47,7 @@ export function coordinatorReach(
     // Another replica may take a ping's time to notice that a peer is silent. A participant's handover comes first.
     patienceMs: config.links.pingMs + config.links.pingTimeoutMs + 2 * config.times.leaseMs,
     needs: () => {
-      const engine = own()?.parts.core.engine;
+      const engine = own()?.components.core.engine;
       if (engine === undefined) return [];
       const participants = namesOf(engine.cluster, "participant").filter((node) => !engine.services.isRetired(node));
       // Each replica adds its own to those of a plea, so the linked ones need not be sent.

@@ -6,7 +6,7 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import type { Groups } from "../cluster/groups.ts";
 import { verdictOnId } from "../ids/check.ts";
 import type { Ids } from "../ids/ids.ts";
-import type { Sessions } from "./sessions.ts";
+import type { OpenTransactions } from "./open-transactions.ts";
 import { unknownTransaction } from "./status.ts";
 
 /** After a restart the other nodes link again within about this time. */
@@ -24,7 +24,7 @@ export interface ChecksOptions {
   readonly engine: Engine;
   readonly ids: Ids;
   readonly groups: Groups;
-  readonly sessions: Sessions;
+  readonly openTransactions: OpenTransactions;
 }
 
 export class RequestChecks {
@@ -120,8 +120,8 @@ export class RequestChecks {
    * @throws NemconError UNKNOWN_TRANSACTION, NOT_MINE
    */
   notMistyped(id: TransactionId, isOfHolder: boolean): void {
-    const { node, starts, sessions, groups } = this.options;
-    if (starts.length === 0 || sessions.get(id) !== undefined) return;
+    const { node, starts, openTransactions, groups } = this.options;
+    if (starts.length === 0 || openTransactions.get(id) !== undefined) return;
     if (this.engine.isLive(id) || this.engine.outcomes.get(id) !== undefined) return;
     const verdict = verdictOnId(id, { ...this.options, outcomes: this.engine.outcomes });
     const hasOtherGroup = parseTransactionId(id)?.group !== "" && groups.of(id) === null;
@@ -173,7 +173,7 @@ export class RequestChecks {
       throw unknownTransaction(id);
     if (this.options.ids.isUnused(id))
       throw new NemconError("NOT_ACTIVE", `The id ${id} was given out, but its transaction has not begun yet.`);
-    if (this.options.sessions.get(id) !== undefined)
+    if (this.options.openTransactions.get(id) !== undefined)
       throw new NemconError("NOT_ACTIVE", `${id} is an interactive transaction: commit or abort it.`);
   }
 

@@ -12,15 +12,15 @@ import {
   type NodeId,
   type TransactionId,
 } from "../../protocols/index.ts";
-import type { Session, Sessions } from "./sessions.ts";
+import type { OpenTransaction, OpenTransactions } from "./open-transactions.ts";
 
 export interface DeadlocksOptions {
   readonly node: NodeId;
-  readonly sessions: Pick<Sessions, "get">;
+  readonly openTransactions: Pick<OpenTransactions, "get">;
   readonly nowMs: () => number;
   /** The participants that have sent a report. SQLite and applications never do, and there only work can wait. */
   readonly reporters: Set<NodeId>;
-  readonly abandon: (session: Session, cause: Cause) => void;
+  readonly abandon: (open: OpenTransaction, cause: Cause) => void;
 }
 
 interface KeptReport extends LockReport {
@@ -35,60 +35,60 @@ const UNANSWERED_MS = 100;
 
 export class Deadlocks {
   private readonly options: DeadlocksOptions;
-  private readonly reports = new WeakMap<Session, Map<NodeId, KeptReport>>();
+  private readonly reports = new WeakMap<OpenTransaction, Map<NodeId, KeptReport>>();
   private readonly unansweredSinceMs = new WeakMap<object, number>();
 
   constructor(options: DeadlocksOptions) {
     this.options = options;
   }
 
-  /** Once the commit has begun there is no session, and only the votes count. */
+  /** Once the commit has begun the transaction is not open, and only the votes count. */
   take(from: NodeId, id: TransactionId, message: ConflictMessage): void {
-    const { sessions, nowMs, abandon } = this.options;
-    const session = sessions.get(id);
-    if (session?.branches.has(from) !== true) return;
+    const { openTransactions, nowMs, abandon } = this.options;
+    const open = openTransactions.get(id);
+    if (open?.branches.has(from) !== true) return;
     if (message.kind === "conflict")
-      return abandon(session, { reason: "CONFLICT", detail: message.detail, participant: from });
+      return abandon(open, { reason: "CONFLICT", detail: message.detail, participant: from });
     this.options.reporters.add(from);
-    const all = this.reports.get(session) ?? new Map<NodeId, KeptReport>();
-    this.reports.set(session, all.set(from, { ...message, from, atMs: nowMs() }));
+    const all = this.reports.get(open) ?? new Map<NodeId, KeptReport>();
+    this.reports.set(open, all.set(from, { ...message, from, atMs: nowMs() }));
     // A cycle that this report has closed runs through its transaction.
-    for (const each of new Set([session, ...this.awaitedBy(session)])) this.abortIfInCycle(each);
+    for (const each of new Set([open, ...this.awaitedBy(open)])) this.abortIfInCycle(each);
   }
 
-  mayBeInCycle(session: Session): boolean {
-    const awaited = this.awaitedBy(session);
-    return awaited.has(session) || [session, ...awaited].some((each) => this.waitsOutOfSight(each));
+  mayBeInCycle(open: OpenTransaction): boolean {
+    const awaited = this.awaitedBy(open);
+    return awaited.has(open) || [open, ...awaited].some((each) => this.waitsOutOfSight(each));
   }
 
-  private abortIfInCycle(session: Session): void {
-    const blocking = this.reportsOf(session).find(({ blocks }) => blocks !== null);
-    if (blocking === undefined || !this.mayBeInCycle(session)) return;
+  private abortIfInCycle(open: OpenTransaction): void {
+    const blocking = this.reportsOf(open).find(({ blocks }) => blocks !== null);
+    if (blocking === undefined || !this.mayBeInCycle(open)) return;
     const detail = `The transaction ${blocking.blocks}, which began earlier, needed what this one had locked, and the two may have been in a deadlock. Try again.`;
-    this.options.abandon(session, { reason: "CONFLICT", detail, participant: blocking.from });
+    this.options.abandon(open, { reason: "CONFLICT", detail, participant: blocking.from });
   }
 
-  private reportsOf(session: Session): KeptReport[] {
+  private reportsOf(open: OpenTransaction): KeptReport[] {
     const nowMs = this.options.nowMs();
-    return [...(this.reports.get(session)?.values() ?? [])].filter(({ atMs }) => nowMs - atMs < FRESH_MS);
+    return [...(this.reports.get(open)?.values() ?? [])].filter(({ atMs }) => nowMs - atMs < FRESH_MS);
   }
 
   /** The open transactions for which it waits, directly or through others. */
-  private awaitedBy(session: Session): Set<Session> {
-    const holdersOf = (waiter: Session): Session[] =>
-      this.reportsOf(waiter).flatMap(({ waitsFor }) => waitsFor.flatMap((id) => this.options.sessions.get(id) ?? []));
-    const awaited = new Set(holdersOf(session));
+  private awaitedBy(open: OpenTransaction): Set<OpenTransaction> {
+    const holdersOf = (waiter: OpenTransaction): OpenTransaction[] =>
+      this.reportsOf(waiter).flatMap(({ waitsFor }) => waitsFor.flatMap((id) => this.options.openTransactions.get(id) ?? []));
+    const awaited = new Set(holdersOf(open));
     for (const each of awaited) for (const holder of holdersOf(each)) awaited.add(holder);
     return awaited;
   }
 
   /** Whether it may wait for a transaction whose own waits this coordinator does not hear of. */
-  private waitsOutOfSight(session: Session): boolean {
+  private waitsOutOfSight(open: OpenTransaction): boolean {
     const { node, reporters } = this.options;
     const isForeign = (id: TransactionId): boolean => parseTransactionId(id)?.coordinator !== node;
-    if (this.reportsOf(session).some(({ waitsFor, waitsForSubmit }) => waitsForSubmit || waitsFor.some(isForeign)))
+    if (this.reportsOf(open).some(({ waitsFor, waitsForSubmit }) => waitsForSubmit || waitsFor.some(isForeign)))
       return true;
-    return session.branches
+    return open.branches
       .entries()
       .some(([participant, { waiting }]) => !reporters.has(participant) && this.isUnanswered(waiting[0]));
   }

@@ -5,21 +5,21 @@
  */
 
 import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
-import type { Session } from "./sessions.ts";
+import type { OpenTransaction } from "./open-transactions.ts";
 
 /** @param transaction the one whose outcome the answer is: another than the caller's if that has used its idempotency key before */
 export type OnOutcome = (answer: Answer, transaction: TransactionId) => void;
 
 export class WorkFirstSubmit {
-  readonly session: Session;
+  readonly open: OpenTransaction;
   /** When work and votes should have arrived, in milliseconds of the monotonic clock. */
   readonly deadlineMs: number;
   private readonly results = new Map<NodeId, Uint8Array>();
   private readonly callers: OnOutcome[];
   private missing: number;
 
-  constructor(session: Session, branches: number, deadlineMs: number, onOutcome: OnOutcome) {
-    this.session = session;
+  constructor(open: OpenTransaction, branches: number, deadlineMs: number, onOutcome: OnOutcome) {
+    this.open = open;
     this.missing = branches;
     this.deadlineMs = deadlineMs;
     this.callers = [onOutcome];

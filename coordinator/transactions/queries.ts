@@ -8,12 +8,12 @@ import { convoyIn } from "../convoys/outcomes.ts";
 import { pageOf, type Listing } from "./pages.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { RecentTransactions } from "./recent.ts";
-import type { Sessions } from "./sessions.ts";
-import { dateOf, statusOfAnswer, statusOfClosed, statusOfSession, unknownTransaction } from "./status.ts";
+import type { OpenTransactions } from "./open-transactions.ts";
+import { dateOf, statusOfAnswer, statusOfClosed, statusOfOpen, unknownTransaction } from "./status.ts";
 
 export interface QueriesOptions {
   readonly engine: Engine;
-  readonly sessions: Sessions;
+  readonly openTransactions: OpenTransactions;
   readonly checks: RequestChecks;
   readonly recent: RecentTransactions;
   readonly protocolSelector: ProtocolSelector;
@@ -27,20 +27,20 @@ export interface QueriesOptions {
 export class Queries {
   private readonly options: QueriesOptions;
   private readonly engine: Engine;
-  private readonly sessions: Sessions;
+  private readonly openTransactions: OpenTransactions;
   private readonly checks: RequestChecks;
   private readonly watchers = new Set<(status: TransactionStatus) => void>();
 
   constructor(options: QueriesOptions) {
     this.options = options;
-    const { engine, sessions, checks } = options;
-    [this.engine, this.sessions, this.checks] = [engine, sessions, checks];
+    const { engine, openTransactions, checks } = options;
+    [this.engine, this.openTransactions, this.checks] = [engine, openTransactions, checks];
   }
 
   /** @throws NemconError INVALID_TRANSACTION_ID, NOT_MINE, RECORD_LOST, UNKNOWN_TRANSACTION */
   status(id: TransactionId): Promise<TransactionStatus> {
     this.checks.here(id);
-    const open = this.sessions.get(id) === undefined ? null : this.statusNow(id);
+    const open = this.openTransactions.get(id) === undefined ? null : this.statusNow(id);
     if (open !== null) return Promise.resolve(open);
     this.checks.confirmed(id);
     this.checks.notMistyped(id, false);
@@ -128,7 +128,7 @@ export class Queries {
   }
 
   openIds(): TransactionId[] {
-    return [...Array.from(this.sessions.all(), (session) => session.id), ...this.engine.liveIds()];
+    return [...Array.from(this.openTransactions.all(), (open) => open.id), ...this.engine.liveIds()];
   }
 
   /** The status with the participant names that clients use, as far as it is in memory. It may not be durable yet. */
@@ -148,8 +148,8 @@ export class Queries {
   }
 
   private statusByNode(id: TransactionId): TransactionStatus | null {
-    const session = this.sessions.get(id);
-    if (session !== undefined) return statusOfSession(session);
+    const open = this.openTransactions.get(id);
+    if (open !== undefined) return statusOfOpen(open);
     const live = this.engine.live(id);
     if (live !== undefined) {
       const { protocol, view, sinceMs } = live;

@@ -31,7 +31,7 @@ import { type OnOutcome } from "./enlistment.ts";
 import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { RecentTransactions } from "./recent.ts";
 import { WaitingRetries } from "./retries.ts";
-import type { Session, Sessions } from "./sessions.ts";
+import type { OpenTransaction, OpenTransactions } from "./open-transactions.ts";
 import { READ } from "./status.ts";
 
 /** Shows transactions as spans of OpenTelemetry (runtime/node/spans.ts). */
@@ -57,7 +57,7 @@ export interface RunnerOptions {
   readonly times: { readonly voteMs: number };
   readonly clock: Clock;
   readonly engine: Pick<Engine, "queuedCount" | "services" | "start"> & ConvoysOptions["engine"];
-  readonly sessions: Pick<Sessions, "end" | "get" | "plans" | "size">;
+  readonly openTransactions: Pick<OpenTransactions, "end" | "get" | "plans" | "size">;
   readonly groups: Pick<Groups, "all">;
   readonly ids: Pick<Ids, "next">;
   readonly protocolSelector: Pick<ProtocolSelector, "forLookup" | "groupFor" | "groupNameFor">;
@@ -79,14 +79,14 @@ export class TransactionRunner {
   readonly convoys: Convoys;
   private readonly options: RunnerOptions;
   private readonly engine: RunnerOptions["engine"];
-  private readonly sessions: RunnerOptions["sessions"];
+  private readonly openTransactions: RunnerOptions["openTransactions"];
   private readonly ids: RunnerOptions["ids"];
   private readonly protocolSelector: RunnerOptions["protocolSelector"];
   private readonly checks: RunnerOptions["checks"];
   private readonly admission: RunnerOptions["admission"];
   readonly counts = new DecisionCounts();
   readonly streaks: AbortStreaks;
-  /** Submits whose work runs before their commit; each has a session too. */
+  /** Submits whose work runs before their commit; each is an open transaction too. */
   readonly enlistments = new Map<TransactionId, WorkFirstSubmit>();
   private readonly retries = new WaitingRetries();
   private isStopping = false;
@@ -94,7 +94,7 @@ export class TransactionRunner {
   constructor(options: RunnerOptions) {
     this.options = options;
     this.engine = options.engine;
-    this.sessions = options.sessions;
+    this.openTransactions = options.openTransactions;
     this.ids = options.ids;
     this.protocolSelector = options.protocolSelector;
     this.checks = options.checks;
@@ -117,7 +117,7 @@ export class TransactionRunner {
 
   /** Who began a transaction that is under way; null: it is not known here. */
   callerOf(id: TransactionId): string | null {
-    return this.admission.callerOf(id) ?? this.sessions.get(id)?.caller ?? null;
+    return this.admission.callerOf(id) ?? this.openTransactions.get(id)?.caller ?? null;
   }
 
   /** Handles a retry: it waits for the same outcome as the first request, or gets it at once. */
@@ -145,11 +145,11 @@ export class TransactionRunner {
     );
   }
 
-  /** Commits a session whose work was done under tokens. */
-  startSession(session: Session, timeoutMs: number, onOutcome: OnOutcome, answerWhen?: AnswerWhen): void {
-    const branches = this.sessions.plans(session);
-    this.sessions.end(session, COMMITTING);
-    const { id: transaction, protocol, began } = session;
+  /** Commits an open transaction whose work was done under tokens. */
+  startOpen(open: OpenTransaction, timeoutMs: number, onOutcome: OnOutcome, answerWhen?: AnswerWhen): void {
+    const branches = this.openTransactions.plans(open);
+    this.openTransactions.end(open, COMMITTING);
+    const { id: transaction, protocol, began } = open;
     this.start({ transaction, protocol, branches, timeoutMs, began, answerWhen }, onOutcome);
   }
 
@@ -200,10 +200,10 @@ export class TransactionRunner {
     };
   }
 
-  abandon(session: Session, cause: Cause, onOutcome: OnOutcome | null = null): void {
-    const { id: transaction, protocol } = session;
-    const branches = this.sessions.plans(session);
-    this.sessions.end(session, cause);
+  abandon(open: OpenTransaction, cause: Cause, onOutcome: OnOutcome | null = null): void {
+    const { id: transaction, protocol } = open;
+    const branches = this.openTransactions.plans(open);
+    this.openTransactions.end(open, cause);
     this.admission.end(transaction);
     if (cause !== READ) this.countAbort({ protocol, branches }, cause);
     this.options.spans?.decided(transaction, { outcome: "aborted", ...cause });
@@ -234,7 +234,7 @@ export class TransactionRunner {
 
   /** How many transactions are not decided, with requests that wait for the engine's next turn. */
   get underway(): number {
-    return this.admission.underway + this.engine.queuedCount + this.sessions.size - this.enlistments.size;
+    return this.admission.underway + this.engine.queuedCount + this.openTransactions.size - this.enlistments.size;
   }
 
   timeOf(timeoutMs: number): number {

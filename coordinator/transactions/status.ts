@@ -9,7 +9,7 @@ import {
 } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/errors/index.ts";
 import type { TransactionStatus } from "../../service/index.ts";
-import type { Session } from "./sessions.ts";
+import type { OpenTransaction } from "./open-transactions.ts";
 
 /** How a transaction ends that a coordinator began for itself, to read in a branch. */
 export const READ = { reason: "CANCELLED", detail: READ_DETAIL, participant: null } as const;
@@ -23,7 +23,7 @@ export function unknownTransaction(id: TransactionId): NemconError {
   return new NemconError("UNKNOWN_TRANSACTION", `No transaction ${id} was ever begun here.`);
 }
 
-export function statusOfSession({ id, protocol, sinceMs, branches }: Session): TransactionStatus {
+export function statusOfOpen({ id, protocol, sinceMs, branches }: OpenTransaction): TransactionStatus {
   return {
     transaction: id,
     protocol,

@@ -33,7 +33,7 @@ import type { ProtocolSelector } from "./protocol-selector.ts";
 import type { Queries } from "./queries.ts";
 import type { RecentTransactions } from "./recent.ts";
 import type { Started, TransactionRunner, TransactionSpans } from "./runner.ts";
-import type { Sessions } from "./sessions.ts";
+import type { OpenTransactions } from "./open-transactions.ts";
 
 interface WholeSubmit extends Started {
   readonly branches: readonly (BranchPlan & { readonly work: Uint8Array })[];
@@ -45,7 +45,7 @@ export interface SubmitsOptions {
   readonly clock: KeyedOptions["clock"];
   readonly convoys: Pick<KeyedOptions, "scheduler">;
   readonly engine: Pick<Engine, "services" | "startClock">;
-  readonly sessions: Pick<Sessions, "begin" | "work">;
+  readonly openTransactions: Pick<OpenTransactions, "begin" | "work">;
   readonly ids: Pick<Ids, "holderOf" | "next" | "use">;
   readonly protocolSelector: Pick<ProtocolSelector, "checkId" | "groupNameFor" | "named">;
   readonly queries: Pick<Queries, "changed">;
@@ -61,7 +61,7 @@ export class Submits {
   private readonly options: SubmitsOptions;
   private readonly runner: TransactionRunner;
   private readonly engine: SubmitsOptions["engine"];
-  private readonly sessions: SubmitsOptions["sessions"];
+  private readonly openTransactions: SubmitsOptions["openTransactions"];
   private readonly ids: SubmitsOptions["ids"];
   private readonly protocolSelector: SubmitsOptions["protocolSelector"];
   private readonly checks: SubmitsOptions["checks"];
@@ -71,7 +71,7 @@ export class Submits {
     this.options = options;
     this.runner = runner;
     this.engine = options.engine;
-    this.sessions = options.sessions;
+    this.openTransactions = options.openTransactions;
     this.ids = options.ids;
     this.protocolSelector = options.protocolSelector;
     this.checks = options.checks;
@@ -176,27 +176,27 @@ export class Submits {
   /** Runs a submit under a protocol without one-shot mode: first its work, under branch tokens, then the commit. */
   private enlist(request: WholeSubmit, onOutcome: OnOutcome): void {
     const { transaction: id, protocol, branches, timeoutMs: timeMs, began, answerWhen } = request;
-    const session = this.sessions.begin(id, protocol, { timeoutMs: timeMs, began });
+    const open = this.openTransactions.begin(id, protocol, { timeoutMs: timeMs, began });
     const { clock } = this.options;
-    const enlistment = new WorkFirstSubmit(session, branches.length, clock.nowMs() + timeMs, onOutcome);
+    const enlistment = new WorkFirstSubmit(open, branches.length, clock.nowMs() + timeMs, onOutcome);
     this.runner.enlistments.set(id, enlistment);
     this.options.queries.changed([id]);
     for (const { participant, work } of branches) {
-      this.sessions.work(session, participant, work, timeMs, (worked) => {
+      this.openTransactions.work(open, participant, work, timeMs, (worked) => {
         switch (worked.kind) {
           case "done": {
             if (!enlistment.worked(this.engine.services.serviceOf(participant), worked.result)) return;
             const leftMs = Math.max(1, Math.round(enlistment.deadlineMs - clock.nowMs()));
             this.runner.enlistments.delete(id);
-            this.runner.startSession(session, leftMs, enlistment.committed, answerWhen);
+            this.runner.startOpen(open, leftMs, enlistment.committed, answerWhen);
             return;
           }
           case "failed": {
             const { reason, detail } = worked;
-            this.runner.abandon(session, { reason, detail, participant });
+            this.runner.abandon(open, { reason, detail, participant });
             return;
           }
-          // The session was ended elsewhere, and its callers are told there.
+          // The transaction was ended elsewhere, and its callers are told there.
           case "aborted":
             return;
           default:

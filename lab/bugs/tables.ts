@@ -2,7 +2,7 @@
 
 import { MessageOrder, type TableChange } from "../../participant/tables/index.ts";
 import type { TransactionId } from "../../protocols/index.ts";
-import { isInStream } from "../../relay/marks.ts";
+import { isInStream } from "../../relay/positions.ts";
 import type { ResourceAnswer, ResourceCall } from "../../runtime/engine/index.ts";
 import type { StoredMessage } from "../../runtime/values/index.ts";
 import { FakeResource } from "../simulate/world/resource.ts";

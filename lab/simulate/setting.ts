@@ -15,7 +15,7 @@ import type {
 } from "../../runtime/engine/index.ts";
 import type { Coordinator } from "../../coordinator/coordinator.ts";
 import type { Deliveries } from "../../participant/messaging/deliveries.ts";
-import type { isInStream } from "../../relay/marks.ts";
+import type { isInStream } from "../../relay/positions.ts";
 import type { DiskImage } from "./world/disk.ts";
 import type { TraceEvent } from "../../trace/index.ts";
 import type { Receiver } from "./world/network.ts";

@@ -22,7 +22,7 @@ export function provesNoVote({ kind }: Message): boolean {
   return kind === "commit-one-phase" || kind === "resolve-one-phase" || kind === "state-request" || kind === "preabort";
 }
 
-/** Its records name no other participant: it asks no peer, and is no witness for one. */
+/** Its records name no other participant: it asks no peer, and answers none. */
 export function recordsOfFound(self: NodeId, id: TransactionId, redo: Uint8Array): readonly ParticipantRecord[] {
   const coordinator = ownerOf(id);
   return [

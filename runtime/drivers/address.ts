@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import { NemconError } from "../errors/index.ts";
 import { readPemFile } from "../text/index.ts";
-import { splitAddress, type AddressParts } from "../values/index.ts";
+import { splitAddress, type AddressFields } from "../values/index.ts";
 
 /** A parameter with such a name is about security, or about which data is meant. */
 const WEIGHTY =
@@ -14,7 +14,7 @@ const WEIGHTY =
 const plainName = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, "");
 
 export class AddressReader {
-  readonly parts: AddressParts;
+  readonly parts: AddressFields;
   /** What nobody has asked for yet, by plain name. The last one of a name counts. */
   private readonly unread = new Map<string, readonly [written: string, value: string]>();
 

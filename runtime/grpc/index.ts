@@ -25,7 +25,7 @@ export {
   wrongNode,
   type AddressedNode,
   type ServedService,
-} from "./route.ts";
+} from "./dispatch.ts";
 export {
   decodeStatus,
   detailsTrailer,

@@ -5,7 +5,7 @@ import { fromJSON, type MessageTypeDefinition, type PackageDefinition } from "@g
 import { definitions } from "../../proto/gen/definitions.ts";
 import type * as proto from "../../proto/gen/index.ts";
 import { channelOptions } from "./channel.ts";
-import { interceptorTo, splitPlace } from "./route.ts";
+import { interceptorTo, splitPlace } from "./dispatch.ts";
 import { targetOf } from "./target.ts";
 import { channelTo, type Security } from "../net/index.ts";
 

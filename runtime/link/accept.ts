@@ -5,13 +5,13 @@ import { helloOf, checkHello, refusal, trustOf, type PeerIdentity, type Handshak
 import type { LinkHost } from "./host.ts";
 import type { Frame } from "./packet.ts";
 import { PROBE } from "./probe.ts";
-import type { PeerSession, Wire } from "./session.ts";
+import type { PeerConnection, Wire } from "./connection.ts";
 import type { LinkSocket } from "./socket.ts";
 
 type State =
   | { readonly at: "hello" }
   | { readonly at: "answered"; readonly peer: PeerIdentity; readonly version: number }
-  | { readonly at: "open"; readonly session: PeerSession }
+  | { readonly at: "open"; readonly connection: PeerConnection }
   | { readonly at: "over" };
 
 export function accept(host: LinkHost, link: LinkSocket): void {
@@ -37,13 +37,13 @@ export function accept(host: LinkHost, link: LinkSocket): void {
   }
 
   function refuse(why: HandshakeRefusal, node: string | null): void {
-    if (state.at === "open") state.session.end(why);
+    if (state.at === "open") state.connection.end(why);
     else finish(why);
     host.refused({ node, address: null, byPeer: false, isDialed: false, reason: why.reason, message: why.message });
   }
 
   function onFrame(frame: Frame): void {
-    if (state.at === "open") state.session.receive(frame);
+    if (state.at === "open") state.connection.receive(frame);
     else refuse(refusal("LINK_BROKEN", "Not expected now: a frame."), nameOf(state));
   }
 
@@ -68,9 +68,9 @@ export function accept(host: LinkHost, link: LinkSocket): void {
       clearTimeout(timer);
       const { peer, version } = state;
       link.admit();
-      const session = host.open(wire, peer, version, trust);
-      // A callback in `open` may have ended the session already.
-      if (!session.over) state = { at: "open", session };
+      const connection = host.open(wire, peer, version, trust);
+      // A callback in `open` may have ended the connection already.
+      if (!connection.over) state = { at: "open", connection };
     } else if (goodbye && state.at !== "hello") {
       // A refusal can stop this node, so it counts only from a peer whose hello and certificate were accepted.
       const peer = peerOf(state);
@@ -100,7 +100,7 @@ export function accept(host: LinkHost, link: LinkSocket): void {
     const was = state;
     state = { at: "over" };
     clearTimeout(timer);
-    if (was.at === "open") was.session.lost(why);
+    if (was.at === "open") was.connection.lost(why);
   }
 
   link.listener = { onFrame, onMessage, onLost: gone };
@@ -112,5 +112,5 @@ function nameOf(state: State): string | null {
 
 function peerOf(state: State): PeerIdentity | null {
   if (state.at === "answered") return state.peer;
-  return state.at === "open" ? state.session.peer : null;
+  return state.at === "open" ? state.connection.peer : null;
 }

@@ -17,7 +17,7 @@ import {
 } from "./handshake.ts";
 import type { LinkHost } from "./host.ts";
 import type { Frame } from "./packet.ts";
-import type { PeerSession, Wire } from "./session.ts";
+import type { PeerConnection, Wire } from "./connection.ts";
 import type { LinkSocket } from "./socket.ts";
 import { backoffMs } from "../timers/index.ts";
 
@@ -69,7 +69,7 @@ export class Dialer {
     this.attempt = null;
     if (this.closed) return;
     const { backoff, random } = this.host.tuning;
-    // Only a session that lasted resets the back-off: a peer that ends each link at once counts as down.
+    // Only a connection that lasted resets the back-off: a peer that ends each link at once counts as down.
     this.failures = livedMs >= backoff.capMs ? 1 : this.failures + 1;
     const delayMs = backoffMs(backoff, this.failures, random());
     if (livedMs > 0 || why.message !== this.lastTrouble) {
@@ -92,7 +92,7 @@ const NO_NODE =
 
 type State =
   | { readonly at: "hello" }
-  | { readonly at: "open"; readonly session: PeerSession; readonly openedMs: number }
+  | { readonly at: "open"; readonly connection: PeerConnection; readonly openedMs: number }
   | { readonly at: "over" };
 
 /** One connection, from its start to its end. */
@@ -125,7 +125,7 @@ class Attempt {
   }
 
   get peer(): NodeId | null {
-    return this.state.at === "open" ? this.state.session.peer.node : null;
+    return this.state.at === "open" ? this.state.connection.peer.node : null;
   }
 
   private async connect(): Promise<void> {
@@ -151,7 +151,7 @@ class Attempt {
 
   /** Ends the connection from this side. */
   abandon(why: HandshakeRefusal): void {
-    if (this.state.at === "open") this.state.session.end(why);
+    if (this.state.at === "open") this.state.connection.end(why);
     else this.over(why);
   }
 
@@ -165,7 +165,7 @@ class Attempt {
   };
 
   private onFrame(frame: Frame): void {
-    if (this.state.at === "open") this.state.session.receive(frame);
+    if (this.state.at === "open") this.state.connection.receive(frame);
     else this.abandon(refusal("LINK_BROKEN", `Not expected now from ${this.address}: a frame.`));
   }
 
@@ -197,9 +197,9 @@ class Attempt {
   }
 
   private opened(peer: PeerIdentity, version: number): void {
-    const session = this.host.open(this.wire, peer, version, this.trustOf(peer));
-    // A callback in `open` may have ended the session already.
-    if (!session.over) this.state = { at: "open", session, openedMs: performance.now() };
+    const connection = this.host.open(this.wire, peer, version, this.trustOf(peer));
+    // A callback in `open` may have ended the connection already.
+    if (!connection.over) this.state = { at: "open", connection, openedMs: performance.now() };
   }
 
   private refuse(why: HandshakeRefusal, node: string | null): void {
@@ -222,7 +222,7 @@ class Attempt {
   }
 
   private onGoodbye({ reason, message }: { readonly reason: string; readonly message: string }): void {
-    const peer = this.state.at === "open" ? this.state.session.peer : null;
+    const peer = this.state.at === "open" ? this.state.connection.peer : null;
     const node = peer?.node ?? this.expected;
     const certificate = this.link?.certificate;
     // A refusal can stop this node, so it counts only from the node that was dialled.
@@ -250,7 +250,7 @@ class Attempt {
     if (was.at === "over") return;
     this.state = { at: "over" };
     clearTimeout(this.timer);
-    if (was.at === "open") was.session.lost(why);
+    if (was.at === "open") was.connection.lost(why);
     this.connecting.abort();
     this.link?.end();
     this.onEnd(was.at === "open" ? performance.now() - was.openedMs : 0, why);

@@ -2,15 +2,15 @@
 
 import type { PeerAdmission, PeerIdentity, Trust } from "./handshake.ts";
 import type { LinkOptions, LinkTuning, RefusedPeer } from "./options.ts";
-import type { PeerSession, Wire } from "./session.ts";
+import type { PeerConnection, Wire } from "./connection.ts";
 
 export interface LinkHost {
   readonly options: LinkOptions;
   readonly tuning: LinkTuning;
   /** Asks the caller whether to accept the peer. Refuses when this node stops. */
   admit(peer: PeerIdentity, trust: Trust): PeerAdmission;
-  /** Starts a session with a peer. An older session with the same node is ended. */
-  open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerSession;
+  /** Starts a connection with a peer. An older connection with the same node is ended. */
+  open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerConnection;
   /** @param trust needed where the peer has refused this node */
   refused(refused: RefusedPeer, trust?: Trust): void;
   /** Whether this start of the peer is dialled by its name, and linked. Another link would only replace that one. */

@@ -13,7 +13,7 @@ import type { LinkHost } from "./host.ts";
 import type { CallMethod, ControlMessage } from "./items.ts";
 import { defaultTuning, type LinkOptions, type LinkTuning, type Peer, type RefusedPeer } from "./options.ts";
 import { hostOf } from "../net/index.ts";
-import { PeerSession, type Wire } from "./session.ts";
+import { PeerConnection, type Wire } from "./connection.ts";
 import type { LinkSocket } from "./socket.ts";
 
 /** The state of the link to a peer, for people and metrics. Covers peers linked since this process started. */
@@ -37,9 +37,9 @@ export interface PeerStatus {
 
 interface Known {
   readonly hello: PeerIdentity;
-  readonly session: PeerSession | null;
+  readonly connection: PeerConnection | null;
   readonly changedMs: number;
-  /** Messages dropped by earlier sessions with this peer. */
+  /** Messages dropped by earlier connections with this peer. */
   readonly shedBefore: number;
 }
 
@@ -116,12 +116,12 @@ export class Links implements Network {
 
   /** Sends one frame. It is lost if the link is down, and partly dropped if the peer is too slow. Never throws. */
   send(to: NodeId, envelopes: readonly Envelope[]): void {
-    this.sessionOf(to)?.send(envelopes);
+    this.connectionOf(to)?.send(envelopes);
   }
 
   /** Sends a control message in a frame of its own. Returns false if it was lost or dropped. */
   sendControl(to: NodeId, item: ControlMessage): boolean {
-    return this.sessionOf(to)?.sendControl(item) ?? false;
+    return this.connectionOf(to)?.sendControl(item) ?? false;
   }
 
   /**
@@ -133,30 +133,30 @@ export class Links implements Network {
    * @throws NemconError PARTICIPANT_UNREACHABLE, OVERLOADED, DEADLINE_EXCEEDED, NOT_AVAILABLE, or the peer's own error
    */
   async call(to: NodeId, method: CallMethod, payload: Uint8Array, timeoutMs: number, client = ""): Promise<Uint8Array> {
-    const session = this.sessionOf(to);
-    if (session === null) throw unreachable(to);
+    const connection = this.connectionOf(to);
+    if (connection === null) throw unreachable(to);
     return this.calls.start(to, timeoutMs, (id) =>
-      session.sendControl({ kind: "call", id, method, timeoutMs, client, payload }),
+      connection.sendControl({ kind: "call", id, method, timeoutMs, client, payload }),
     );
   }
 
   isUp(node: NodeId): boolean {
-    return this.sessionOf(node) !== null;
+    return this.connectionOf(node) !== null;
   }
 
   /** All peers that were linked at any time, sorted by name. */
   peers(): PeerStatus[] {
     const nowMs = performance.now();
     return [...this.known.values()]
-      .map(({ hello: { node, role, address, software, holder, zone = "" }, session, changedMs, shedBefore }) => ({
+      .map(({ hello: { node, role, address, software, holder, zone = "" }, connection, changedMs, shedBefore }) => ({
         node,
         role,
-        up: session !== null,
+        up: connection !== null,
         address,
         software,
         ...(holder !== undefined && { holder, zone }),
-        queuedBytes: session?.queuedBytes ?? 0,
-        shed: shedBefore + (session?.shed ?? 0),
+        queuedBytes: connection?.queuedBytes ?? 0,
+        shed: shedBefore + (connection?.shed ?? 0),
         sinceMs: nowMs - changedMs,
       }))
       .sort((a, b) => (a.node < b.node ? -1 : 1));
@@ -167,7 +167,7 @@ export class Links implements Network {
     if (this.closed) return;
     this.closed = true;
     for (const dialer of this.dialers.values()) dialer.close(why);
-    for (const { session } of this.known.values()) session?.end(why);
+    for (const { connection } of this.known.values()) connection?.end(why);
     this.calls.drop(null, new NemconError("SHUTTING_DOWN", why.message));
   }
 
@@ -175,18 +175,18 @@ export class Links implements Network {
     return refusal("SHUTTING_DOWN", `${this.options.identity.node} stops.`);
   }
 
-  private sessionOf(node: NodeId): PeerSession | null {
-    return this.known.get(node)?.session ?? null;
+  private connectionOf(node: NodeId): PeerConnection | null {
+    return this.known.get(node)?.connection ?? null;
   }
 
   private hasNamedLink(peer: PeerIdentity): boolean {
-    const linked = this.sessionOf(peer.node)?.peer;
+    const linked = this.connectionOf(peer.node)?.peer;
     if (linked?.log !== peer.log || !isDeepStrictEqual(linked.starts, peer.starts)) return false;
     return this.dialers.values().some((dialer) => dialer.isNamed && dialer.peer === peer.node);
   }
 
-  private open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerSession {
-    const session: PeerSession = new PeerSession(wire, {
+  private open(wire: Wire, peer: PeerIdentity, version: number, trust: Trust): PeerConnection {
+    const connection: PeerConnection = new PeerConnection(wire, {
       peer,
       version,
       bounds: this.tuning.bounds,
@@ -197,31 +197,31 @@ export class Links implements Network {
         this.options.events.onHeard(positions, trust);
         this.onFrame(peer.node, frame);
       },
-      onEnd: (why) => this.ended(session, why),
+      onEnd: (why) => this.ended(connection, why),
     });
     if (this.closed) {
-      session.end(this.stopping());
-      return session;
+      connection.end(this.stopping());
+      return connection;
     }
-    this.sessionOf(peer.node)?.end(refusal("SESSION_REPLACED", `${peer.node} opened a newer link.`));
+    this.connectionOf(peer.node)?.end(refusal("SESSION_REPLACED", `${peer.node} opened a newer link.`));
     const shedBefore = this.known.get(peer.node)?.shedBefore ?? 0;
-    this.known.set(peer.node, { hello: peer, session, changedMs: performance.now(), shedBefore });
+    this.known.set(peer.node, { hello: peer, connection, changedMs: performance.now(), shedBefore });
     const { node, role, address, software } = peer;
     const { incarnation } = seenOf(peer);
     this.options.log.info(
       { peer: node, peerRole: role, address, incarnation, software, version },
       `Linked with ${role} ${node}`,
     );
-    this.options.events.onUp(describe(session), trust);
-    return session;
+    this.options.events.onUp(describe(connection), trust);
+    return connection;
   }
 
-  private ended(session: PeerSession, why: HandshakeRefusal): void {
-    const { peer } = session;
+  private ended(connection: PeerConnection, why: HandshakeRefusal): void {
+    const { peer } = connection;
     const known = this.known.get(peer.node);
-    if (known?.session !== session) return;
-    const shedBefore = known.shedBefore + session.shed;
-    this.known.set(peer.node, { hello: peer, session: null, changedMs: performance.now(), shedBefore });
+    if (known?.connection !== connection) return;
+    const shedBefore = known.shedBefore + connection.shed;
+    this.known.set(peer.node, { hello: peer, connection: null, changedMs: performance.now(), shedBefore });
     if (this.closed) return;
     const { node, role } = peer;
     this.options.log[levelOf(why.reason)](
@@ -229,7 +229,7 @@ export class Links implements Network {
       `Link with ${role} ${node} is down: ${why.message}`,
     );
     this.calls.drop(node, unreachable(node));
-    this.options.events.onDown(describe(session));
+    this.options.events.onDown(describe(connection));
   }
 
   private onFrame(from: NodeId, { envelopes, side }: DecodedFrame): void {
@@ -264,8 +264,8 @@ function placeOf(address: string, node: NodeId | null): string {
   return node === null ? address : `${node}@${address}`;
 }
 
-function describe(session: PeerSession): Peer {
-  const { node, role, address } = session.peer;
+function describe(connection: PeerConnection): Peer {
+  const { node, role, address } = connection.peer;
   return { node, role, address };
 }
 

@@ -5,7 +5,7 @@ import type { Envelope, JournalPosition, PeerRole } from "../engine/index.ts";
 import { defaultKeepalive, type Keepalive, type Security } from "../net/index.ts";
 import type { PeerAdmission, PeerIdentity, Trust } from "./handshake.ts";
 import type { ControlMessage } from "./items.ts";
-import { defaultOutboxBounds, type OutboxBounds } from "./outbox.ts";
+import { defaultSendQueueBounds, type SendQueueBounds } from "./send-queue.ts";
 import { defaultBackoff, type Backoff } from "../timers/index.ts";
 
 /** The part of the process's log that links write to. */
@@ -73,7 +73,7 @@ export interface LinkOptions {
 
 export interface LinkTuning {
   readonly backoff: Backoff;
-  readonly bounds: OutboxBounds;
+  readonly bounds: SendQueueBounds;
   readonly keepalive: Keepalive;
   /** `host:port` of an HTTP proxy for outgoing connections; null: none. */
   readonly proxy: string | null;
@@ -87,7 +87,7 @@ export interface LinkTuning {
 
 export const defaultTuning: LinkTuning = {
   backoff: defaultBackoff,
-  bounds: defaultOutboxBounds,
+  bounds: defaultSendQueueBounds,
   keepalive: defaultKeepalive,
   proxy: null,
   handshakeMs: 5_000,

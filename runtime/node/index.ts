@@ -7,7 +7,7 @@ export {
   prepareNode,
   type MeasuredHttpHost,
   type NodeHost,
-  type NodeParts,
+  type NodeComponents,
   type PreparedNode,
   type Replicas,
   type ServeOptions as ServeCoordinator,

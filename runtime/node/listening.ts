@@ -11,7 +11,7 @@ import { hostOf, isLoopback, type Security } from "../net/index.ts";
 import { CallerCertificates, serve, type RunningServer } from "../port/index.ts";
 import type { Callers } from "./callers.ts";
 import { processMetrics } from "./metrics.ts";
-import type { NodeParts, OpenedNode, PreparedNode } from "./node.ts";
+import type { NodeComponents, OpenedNode, PreparedNode } from "./node.ts";
 
 /** A proxy before the process's application, which the port's probes and metrics cover. */
 export interface WatchedProxy {
@@ -25,7 +25,7 @@ export interface Front {
   readonly nodes: readonly OpenedNode[];
   readonly callers: Callers;
   readonly services: readonly ServedService[];
-  readonly http: NodeParts["http"];
+  readonly http: NodeComponents["http"];
   readonly isBesideApplication: boolean;
   readonly localListen?: string | undefined;
   readonly localServices?: readonly ServedService[] | undefined;
@@ -140,12 +140,12 @@ export async function listen({ config, log }: PreparedNode, security: Security, 
         Promise.all(
           nodes
             .filter(({ role }) => (role === "coordinator") === areCoordinators)
-            .map(async ({ parts }) => parts.drain?.()),
+            .map(async ({ components }) => components.drain?.()),
         );
       // What the application has sent through this server may still need a new branch here, too.
       const answer = isBesideApplication ? [() => server.answerRequests()] : [];
       await atMost(stopMs, ...answer, drain(true), drain(false));
-      for (const { parts } of nodes) parts.answerWaiting?.();
+      for (const { components } of nodes) components.answerWaiting?.();
       for (const { links } of nodes) links.close();
     },
     close: async () => {

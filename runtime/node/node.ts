@@ -1,5 +1,5 @@
 /**
- * How a node is put together, the same for every role: its journal is opened and replayed, its links are made, and its parts
+ * How a node is put together, the same for every role: its journal is opened and replayed, its links are made, and its components
  * are closed in the opposite order. A role says only what differs (coordinator/server.ts and its siblings). One node or
  * several serve on the port of a process (port.ts).
  */
@@ -60,7 +60,7 @@ export interface ServeOptions {
   readonly restoreCommand?: string;
 }
 
-/** What a role's parts are made with. */
+/** What a role's components are made with. */
 export interface NodeHost {
   readonly node: string;
   readonly incarnation: number;
@@ -110,7 +110,7 @@ export interface MeasuredHttpHost extends HttpHost {
 }
 
 /** What a role brings. */
-export interface NodeParts {
+export interface NodeComponents {
   readonly core: LinkedNode & { close(): void };
   /** The roles whose nodes may connect to it. */
   readonly accepts: readonly PeerRole[];
@@ -169,21 +169,21 @@ export interface NodePort {
 }
 
 /** A node that can be opened. */
-export interface PreparedNode<Parts extends NodeParts = NodeParts> {
+export interface PreparedNode<Components extends NodeComponents = NodeComponents> {
   readonly role: Role;
   readonly config: Configs[Role];
   readonly log: Log;
   readonly onFatal: (error: NemconError) => never;
   /** @throws NemconError if the configuration or the journal does not allow to serve */
-  open(port: NodePort): Promise<OpenedNode<Parts>>;
+  open(port: NodePort): Promise<OpenedNode<Components>>;
 }
 
 /** A node whose journal is replayed, and which others can reach when its process listens. */
-export interface OpenedNode<Parts extends NodeParts = NodeParts> extends AddressedNode {
+export interface OpenedNode<Components extends NodeComponents = NodeComponents> extends AddressedNode {
   readonly node: string;
   readonly role: Role;
   readonly incarnation: number;
-  readonly parts: Parts;
+  readonly components: Components;
   readonly links: Links;
   readonly readiness: Readiness;
   readonly callers: Callers;
@@ -198,18 +198,18 @@ export interface OpenedNode<Parts extends NodeParts = NodeParts> extends Address
  * @param input the configuration, complete or with its defaults left out
  * @throws NemconError if the configuration is wrong
  */
-export function prepareNode<R extends Role, Parts extends NodeParts>(
+export function prepareNode<R extends Role, Components extends NodeComponents>(
   role: R & PeerRole,
   input: ConfigInputs[R] & { readonly faults?: Faults },
   fileOf: (config: Configs[R]) => NodeFile,
   options: ServeOptions,
-  build: (host: NodeHost, config: Configs[R]) => Parts,
-): PreparedNode<Parts> {
+  build: (host: NodeHost, config: Configs[R]) => Components,
+): PreparedNode<Components> {
   const { faults, ...given } = input;
   const config = completeConfig(role, given as ConfigInputs[R], faults);
   const log = options.log ?? openLog({ level: config.log.level, bindings: { role, node: config.node } }).log;
   const { onFatal = exitWith(log) } = options;
-  const open = (port: NodePort): Promise<OpenedNode<Parts>> => {
+  const open = (port: NodePort): Promise<OpenedNode<Components>> => {
     const common = { role, options, build, onFatal };
     // Only these roles hold back all that they send, as they do for a shared journal.
     const syncsInBackground = port.hasNeighbours === true && role !== "acceptor";
@@ -226,7 +226,7 @@ export function prepareNode<R extends Role, Parts extends NodeParts>(
 export function callersOf(
   { role, config, log }: Pick<PreparedNode, "role" | "config" | "log">,
   { identity }: Security,
-  nodes: () => readonly NodeParts[],
+  nodes: () => readonly NodeComponents[],
   isReplicaSecret?: (secret: string) => boolean,
 ): Callers {
   const passesOn = (name: string): boolean =>
@@ -236,7 +236,7 @@ export function callersOf(
   return new Callers({ own, file: config.callers, log, hasTls: identity !== null, passesOn, isReplicaSecret });
 }
 
-async function openBehind<R extends Role, Parts extends NodeParts>(
+async function openBehind<R extends Role, Components extends NodeComponents>(
   { security, address, shared, stopAlone }: NodePort,
   {
     role,
@@ -253,9 +253,9 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
     readonly onFatal: (error: NemconError) => never;
     readonly options: ServeOptions;
     readonly log: Log;
-    readonly build: (host: NodeHost, config: Configs[R]) => Parts;
+    readonly build: (host: NodeHost, config: Configs[R]) => Components;
   },
-): Promise<OpenedNode<Parts>> {
+): Promise<OpenedNode<Components>> {
   const { software = `nemcon ${version()}`, keptWith = [] } = options;
   const opening = openNode(role, config, file, { log, onFatal, address, restoreCommand: options.restoreCommand });
   const { journal, journalPort, replayed, incarnation, node, tracing } = opening;
@@ -271,7 +271,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
     return links;
   };
   try {
-    const callers = shared?.callers ?? closing(callersOf({ role, config, log }, security, () => [parts]));
+    const callers = shared?.callers ?? closing(callersOf({ role, config, log }, security, () => [components]));
     const claims = new Claims();
     const stop = (error: NemconError): void => {
       const isAlone = error.reason === "PARTICIPANT_RETIRED" && options.servedTogether?.includes(config.node) === true;
@@ -286,7 +286,7 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       setImmediate(stopAlone);
     };
     const onContradiction = (error: NemconError, from: string | null, trust: Trust): void => {
-      const { engine } = parts.core;
+      const { engine } = components.core;
       // A replica that was paused looks like an older copy to its peers, and they to it. It only has to give its name up,
       // so nothing is reported until the store has confirmed that it is the holder.
       journal.later?.confirm();
@@ -308,10 +308,10 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
         node,
         role,
         lastWrite: journal.lastCommit,
-        stateOf: (id) => parts.core.engine.live(id)?.view.state,
+        stateOf: (id) => components.core.engine.live(id)?.view.state,
       });
     const logged = loggedObserver(log, tracing, (error, from) => onContradiction(error, from, claims.trustOf(from)));
-    const parts: Parts = build(
+    const components: Components = build(
       {
         callers,
         described: {
@@ -367,8 +367,8 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
     links = openLinks({
       cluster: config.cluster,
       role,
-      accepts: parts.accepts,
-      dials: parts.dials,
+      accepts: components.accepts,
+      dials: components.dials,
       software,
       replica:
         shared === undefined
@@ -377,19 +377,19 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       opening,
       journal,
       address,
-      member: parts.core,
+      member: components.core,
       onControl: (from, item) => {
-        if (item.kind !== "call" || item.method !== "operator") return parts.onControl(from, item);
+        if (item.kind !== "call" || item.method !== "operator") return components.onControl(from, item);
         // It runs under the name of any caller.
-        if (parts.core.engine.cluster.peer(from)?.role !== "coordinator") return;
-        const answering = resultOfCall(item.id, () => answerCall(parts.operator, callers, item));
+        if (components.core.engine.cluster.peer(from)?.role !== "coordinator") return;
+        const answering = resultOfCall(item.id, () => answerCall(components.operator, callers, item));
         void answering.then((result) => linksNow().sendControl(from, result));
       },
       onLinked: (peer, isUp) => {
-        parts.onLinked?.(peer, isUp);
+        components.onLinked?.(peer, isUp);
         if (isUp && !keptWith.includes(peer.node)) readiness.linked();
       },
-      onAway: (peer, why) => parts.onAway?.(peer, why),
+      onAway: (peer, why) => components.onAway?.(peer, why),
       readiness,
       security,
       tuning: { keepalive, proxy: config.faults.linksThrough ?? null },
@@ -399,25 +399,25 @@ async function openBehind<R extends Role, Parts extends NodeParts>(
       claims,
       onContradiction,
     });
-    await parts.open(replayed);
-    claims.begin(parts.core.engine.cluster.waitedFor());
+    await components.open(replayed);
+    claims.begin(components.core.engine.cluster.waitedFor());
     opening.replayDone();
     const labels = { node, role, cluster: config.cluster, version: software };
-    const { engine } = parts.core;
-    const isNeeded = (peer: string): boolean => !engine.services.isRetired(peer) && (parts.isNeeded?.(peer) ?? true);
+    const { engine } = components.core;
+    const isNeeded = (peer: string): boolean => !engine.services.isRetired(peer) && (components.isNeeded?.(peer) ?? true);
     const measured = { labels, engine, isNeeded, links, journal };
-    const waiting = (): WaitingTransaction[] => [...(parts.waiting?.() ?? [])];
+    const waiting = (): WaitingTransaction[] => [...(components.waiting?.() ?? [])];
     return {
       node,
       role,
       names: [node, config.node],
       incarnation,
-      parts,
+      components,
       links,
       readiness,
       callers,
-      services: [...parts.services(), { definition: services.console, implementation: handlersOf(parts.operator) }],
-      metrics: () => [...nodeMetrics(measured, waiting(), parts.active?.()), ...(parts.metrics?.() ?? [])],
+      services: [...components.services(), { definition: services.console, implementation: handlersOf(components.operator) }],
+      metrics: () => [...nodeMetrics(measured, waiting(), components.active?.()), ...(components.metrics?.() ?? [])],
       waiting,
       close: () => {
         for (const part of open) part.close();

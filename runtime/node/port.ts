@@ -6,7 +6,7 @@ import { checkAddressIsFree } from "../port/index.ts";
 import { hostOf, isLoopback, securityOf } from "../net/index.ts";
 import { joinServices, type ServedService } from "../grpc/index.ts";
 import { listen, type WatchedProxy } from "./listening.ts";
-import type { NodeParts, OpenedNode, PreparedNode } from "./node.ts";
+import type { NodeComponents, OpenedNode, PreparedNode } from "./node.ts";
 
 export interface PortOptions {
   /** Whether an application on this machine uses the server, without TLS (`localAddress`). Default: false. */
@@ -55,15 +55,15 @@ export interface RunningNode extends RunningPort {
  *
  * @throws NemconError where the configuration, the journal or the address does not allow to serve
  */
-export async function serveNode<Parts extends NodeParts>(
-  prepared: PreparedNode<Parts>,
+export async function serveNode<Components extends NodeComponents>(
+  prepared: PreparedNode<Components>,
   options: PortOptions = {},
-): Promise<{ readonly running: RunningNode; readonly parts: Parts }> {
+): Promise<{ readonly running: RunningNode; readonly components: Components }> {
   const { running, nodes } = await serveNodes([prepared], options);
   const [only] = nodes;
   assert(only !== undefined, "one node was prepared");
-  const { node, incarnation, parts } = only;
-  return { running: { ...running, node, incarnation }, parts };
+  const { node, incarnation, components } = only;
+  return { running: { ...running, node, incarnation }, components };
 }
 
 /**
@@ -72,10 +72,10 @@ export async function serveNode<Parts extends NodeParts>(
  * @param prepared the first one answers HTTP, and calls that name no node: a coordinator, if there is one
  * @throws NemconError where a configuration, a journal or the address does not allow to serve
  */
-export async function serveNodes<Parts extends NodeParts>(
-  prepared: readonly PreparedNode<Parts>[],
+export async function serveNodes<Components extends NodeComponents>(
+  prepared: readonly PreparedNode<Components>[],
   { isBesideApplication = false, localListen, localServices, proxy, address: reached }: PortOptions = {},
-): Promise<{ readonly running: RunningPort; readonly nodes: readonly OpenedNode<Parts>[] }> {
+): Promise<{ readonly running: RunningPort; readonly nodes: readonly OpenedNode<Components>[] }> {
   const [first] = prepared;
   assert(first !== undefined, "a process serves a node");
   const { config } = first;
@@ -92,7 +92,7 @@ export async function serveNodes<Parts extends NodeParts>(
   );
   await checkAddressIsFree(config.listen, security);
   let address = config.listen;
-  const nodes: OpenedNode<Parts>[] = [];
+  const nodes: OpenedNode<Components>[] = [];
   const close = (): void => {
     for (const { links } of nodes) links.close();
     for (const node of nodes.toReversed()) node.close();
@@ -108,7 +108,7 @@ export async function serveNodes<Parts extends NodeParts>(
       const node = await each.open({ security, address: own, stopAlone, hasNeighbours: prepared.length > 1 });
       nodes.push(node);
     }
-    const [{ callers, parts: answering }] = nodes as [OpenedNode<Parts>];
+    const [{ callers, components: answering }] = nodes as [OpenedNode<Components>];
     const server = await listen(first, security, {
       nodes,
       callers,
@@ -120,7 +120,7 @@ export async function serveNodes<Parts extends NodeParts>(
       proxy,
     });
     address = server.address;
-    for (const { parts } of nodes) parts.serving?.();
+    for (const { components } of nodes) components.serving?.();
     const notReady = new Set(nodes);
     for (const node of nodes)
       node.readiness.begin({

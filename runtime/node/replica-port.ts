@@ -8,17 +8,17 @@ import { inStep, PostgresStore, SharedWatch } from "../shared-journal/index.ts";
 import { POOL } from "../values/index.ts";
 import { listen, type Listening } from "./listening.ts";
 import { replicaMetrics } from "./metrics.ts";
-import type { MeasuredHttpHost, NodeParts } from "./node.ts";
+import type { MeasuredHttpHost, NodeComponents } from "./node.ts";
 import { awaitParity } from "./parity.ts";
 import type { PortOptions, RunningPort } from "./port.ts";
-import { ReplicaNodes, type PresentNode, type ReplicableNode, type ReplicaHost, type RoutedNode } from "./replica.ts";
+import { ReplicaNodes, type PresentNode, type ReplicableNode, type ReplicaHost, type CalledNode } from "./replica.ts";
 import { systemScheduler } from "./system.ts";
 import { tryTakeovers } from "./takeover-trials.ts";
 
-export interface RunningReplica<Parts extends NodeParts> {
+export interface RunningReplica<Components extends NodeComponents> {
   readonly running: RunningPort;
   /** @throws NemconError JOURNAL_UNAVAILABLE */
-  own(): PresentNode<Parts>;
+  own(): PresentNode<Components>;
 }
 
 export interface ReplicaPortOptions extends Omit<PortOptions, "address"> {
@@ -33,10 +33,10 @@ const SHED_MS = 1_000;
  * @param prepared answers HTTP, health checks, and the calls and links that name no node
  * @throws NemconError where the configuration, the store or the address does not allow to serve
  */
-export async function serveReplica<Parts extends NodeParts>(
-  prepared: ReplicableNode<Parts>,
+export async function serveReplica<Components extends NodeComponents>(
+  prepared: ReplicableNode<Components>,
   options: ReplicaPortOptions = {},
-): Promise<RunningReplica<Parts>> {
+): Promise<RunningReplica<Components>> {
   const port = new ReplicaPort(prepared, options);
   try {
     return await port.start();
@@ -51,25 +51,25 @@ async function endAll(looks: readonly Promise<void>[]): Promise<void> {
   for (const look of await Promise.allSettled(looks)) if (look.status === "rejected") throw look.reason;
 }
 
-class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
+class ReplicaPort<Components extends NodeComponents> implements ReplicaHost {
   readonly security: Security;
   private readonly stopping = new AbortController();
   private readonly watch: SharedWatch | null;
   private readonly scheduler = inStep(systemScheduler);
   /** The ends of the replicas that have stopped alone. */
   private readonly dismissed: Promise<void>[] = [];
-  private readonly prepared: ReplicableNode<Parts>;
+  private readonly prepared: ReplicableNode<Components>;
   private readonly options: ReplicaPortOptions;
-  private readonly main: ReplicaNodes<Parts>;
-  private readonly neighbours: ReplicaNodes<NodeParts>[] = [];
+  private readonly main: ReplicaNodes<Components>;
+  private readonly neighbours: ReplicaNodes<NodeComponents>[] = [];
   /** The nodes of all replicas. The server keeps this array, so it is changed in place. */
-  private readonly nodes: (RoutedNode<NodeParts> & { readonly needsName?: boolean })[] = [];
+  private readonly nodes: (CalledNode<NodeComponents> & { readonly needsName?: boolean })[] = [];
   private readonly ready = Promise.withResolvers<void>();
   private server: Listening | null = null;
   private shedding: NodeJS.Timeout | undefined;
   private hasStarted = false;
 
-  constructor(prepared: ReplicableNode<Parts>, options: ReplicaPortOptions) {
+  constructor(prepared: ReplicableNode<Components>, options: ReplicaPortOptions) {
     const { config } = prepared.replication;
     this.prepared = prepared;
     this.options = options;
@@ -113,7 +113,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
       this.dismissed.push(each.replica.close().finally(() => each.callers.close()));
   }
 
-  private get all(): readonly ReplicaNodes<NodeParts>[] {
+  private get all(): readonly ReplicaNodes<NodeComponents>[] {
     return [this.main, ...this.neighbours];
   }
 
@@ -122,7 +122,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     return this.all.every(({ replica }) => replica.localJournal !== "uncompared");
   }
 
-  async start(): Promise<RunningReplica<Parts>> {
+  async start(): Promise<RunningReplica<Components>> {
     const { main, prepared, nodes } = this;
     const { neighbours = [], isBesideApplication = false, localListen, localServices, proxy } = this.options;
     assert(neighbours.length === 0 || prepared.role === "coordinator", "only a coordinator shares its port");
@@ -183,7 +183,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     for (const { callers } of all) callers.close();
   }
 
-  private replicaOf(name: string): ReplicaNodes<NodeParts> {
+  private replicaOf(name: string): ReplicaNodes<NodeComponents> {
     return this.neighbours.find((each) => each.answersFor(name)) ?? this.main;
   }
 
@@ -192,7 +192,7 @@ class ReplicaPort<Parts extends NodeParts> implements ReplicaHost {
     return this.prepared.role === "coordinator" && this.main.nodes.length === 0;
   }
 
-  private async http(host: MeasuredHttpHost): ReturnType<NodeParts["http"]> {
+  private async http(host: MeasuredHttpHost): ReturnType<NodeComponents["http"]> {
     const listener = await this.prepared.replication.http(host, () => this.main.named(""));
     return (request, response) => {
       if (this.isNameless) response.setHeader("Connection", "close");

@@ -22,7 +22,7 @@ import type { Callers } from "./callers.ts";
 import {
   callersOf,
   type MeasuredHttpHost,
-  type NodeParts,
+  type NodeComponents,
   type OpenedNode,
   type PreparedNode,
   type Replicas,
@@ -30,11 +30,11 @@ import {
 import { systemScheduler } from "./system.ts";
 
 /** A node while this process holds its name. */
-export interface PresentNode<Parts extends NodeParts> extends OpenedNode<Parts> {
+export interface PresentNode<Components extends NodeComponents> extends OpenedNode<Components> {
   readonly calls: OpenCalls;
 }
 
-interface ReplicaRole<Parts extends NodeParts> {
+interface ReplicaRole<Components extends NodeComponents> {
   /** That of the node, which is no acceptor. */
   readonly config: Configs["coordinator" | "participant"];
   /** The address of the store. */
@@ -45,21 +45,21 @@ interface ReplicaRole<Parts extends NodeParts> {
   /** Tries what a takeover needs beside the store. It never rejects. @returns what is missing; null: nothing */
   readonly tryTakeover?: (isStandby: boolean) => Promise<string | null>;
   /** What keeps a new process from serving, as a sentence; null: nothing does. Default: what a takeover would lack. */
-  obstacleAtStart?(own: PresentNode<Parts> | undefined): string | null;
+  obstacleAtStart?(own: PresentNode<Components> | undefined): string | null;
   /** Why no new journal may be made, as a sentence. Default: one may. */
   readonly whyNotNew?: (heads: readonly Head[]) => Promise<string | null>;
   /** @param own returns the node under its own name, if there is one */
-  reach(own: () => PresentNode<Parts> | undefined, security: Security): ReplicaReach;
+  reach(own: () => PresentNode<Components> | undefined, security: Security): ReplicaReach;
   /** @param own returns the node under its own name, and throws JOURNAL_UNAVAILABLE if there is none */
-  http(host: MeasuredHttpHost, own: () => PresentNode<Parts>): ReturnType<NodeParts["http"]>;
+  http(host: MeasuredHttpHost, own: () => PresentNode<Components>): ReturnType<NodeComponents["http"]>;
 }
 
 /** A node that can also run as a replica. */
-export interface ReplicableNode<Parts extends NodeParts = NodeParts> extends PreparedNode<Parts> {
-  readonly replication: ReplicaRole<Parts>;
+export interface ReplicableNode<Components extends NodeComponents = NodeComponents> extends PreparedNode<Components> {
+  readonly replication: ReplicaRole<Components>;
 }
 
-export interface RoutedNode<Parts extends NodeParts> extends PresentNode<Parts> {
+export interface CalledNode<Components extends NodeComponents> extends PresentNode<Components> {
   readonly routed: readonly ServedService[];
   isReady: boolean;
 }
@@ -87,28 +87,28 @@ const LAST_ANSWERS_MS = 20;
 /** A coordinator with a new name refuses participants that it has not met. So long they have, after the first one. */
 const MEET_MS = 1_000;
 
-export class ReplicaNodes<Parts extends NodeParts> {
+export class ReplicaNodes<Components extends NodeComponents> {
   readonly callers: Callers;
   readonly replica: Replica;
   /** That with its own name comes first. */
-  readonly nodes: RoutedNode<Parts>[] = [];
-  private readonly prepared: ReplicableNode<Parts>;
+  readonly nodes: CalledNode<Components>[] = [];
+  private readonly prepared: ReplicableNode<Components>;
   private readonly host: ReplicaHost;
   private lack: string | null = null;
   private readonly watchers = new Set<() => void>();
 
   /** @throws NemconError if the store's address, the directory or the file of callers can't be used */
-  constructor(prepared: ReplicableNode<Parts>, host: ReplicaHost, jointMove?: JointMove) {
+  constructor(prepared: ReplicableNode<Components>, host: ReplicaHost, jointMove?: JointMove) {
     const { replication: role, log, onFatal } = prepared;
     const { config } = role;
     const isCoordinator = prepared.role === "coordinator";
     this.prepared = prepared;
     this.host = host;
-    const parts = (): Parts[] => this.nodes.map((node) => node.parts);
+    const components = (): Components[] => this.nodes.map((node) => node.components);
     this.callers = callersOf(
       prepared,
       this.host.security,
-      parts,
+      components,
       (secret) => isCoordinator && this.replica.holds(secret),
     );
     try {
@@ -177,7 +177,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
   }
 
   /** @param name empty: its own name @throws NemconError JOURNAL_UNAVAILABLE */
-  named(name: string): RoutedNode<Parts> {
+  named(name: string): CalledNode<Components> {
     const node = this.nodes.find(({ names }) => name === "" || names.includes(name));
     if (node === undefined) throw this.absent(name);
     return node;
@@ -217,7 +217,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
       serve: () => {
         this.nodes.push(node);
         this.host.onNodesChanged();
-        node.parts.serving?.();
+        node.components.serving?.();
         const isNew = node.role === "coordinator" && node.incarnation === 1;
         const ready = (): void => ((node.isReady = true), this.onLook());
         node.readiness.begin({ setServing: () => void (isNew ? setTimeout(ready, MEET_MS).unref() : ready()) });
@@ -225,7 +225,7 @@ export class ReplicaNodes<Parts extends NodeParts> {
       close: () => {
         if (this.nodes.includes(node)) this.nodes.splice(this.nodes.indexOf(node), 1);
         this.host.onNodesChanged();
-        node.parts.answerWaiting?.();
+        node.components.answerWaiting?.();
         const isAway = replica.trouble !== null && !this.host.isStopping;
         node.links.close(isAway ? refusal("JOURNAL_UNAVAILABLE", this.absent(claimed.name).message) : undefined);
         node.close();

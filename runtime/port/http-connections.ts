@@ -61,7 +61,7 @@ export class HttpConnections {
     return Object.assign(server, ANSWERS_HALF_OPEN);
   }
 
-  /** Loading the routes blocks the event loop, and with it all commits. So only a well-formed request causes it. */
+  /** Loading the endpoints blocks the event loop, and with it all commits. So only a well-formed request causes it. */
   private answer(...exchange: Parameters<RequestListener>): void {
     if (this.listener !== null) return this.listener(...exchange);
     this.loading ??= this.load().then((listener) => (this.listener = listener));

@@ -5,7 +5,7 @@
 
 export type DatabaseKind = "sqlite" | "postgres" | "mariadb" | "application";
 
-export interface AddressParts {
+export interface AddressFields {
   /** Empty, like the others, where the address names none. */
   readonly user: string;
   readonly password: string;
@@ -46,7 +46,7 @@ export function isGrpcAddress(database: string): boolean {
 }
 
 /** @returns null: it can't be split */
-export function splitAddress(address: string): AddressParts | null {
+export function splitAddress(address: string): AddressFields | null {
   if (SCHEME.test(address)) return splitUrl(address.replace(SCHEME, ""));
   if (KEYWORDS.test(address)) {
     if (address.replaceAll(KEYWORD, "").trim() !== "") return null;
@@ -66,7 +66,7 @@ const PLACE = /^(?:\[(?<bracketed>[^\]]*)\]|(?<plain>[^:[\]@#\s]*))(?::(?<port>\
 const URL_PARTS = /^(?<places>[^/?]*)(?:\/(?<database>[^?@]*))?(?:\?(?<query>.*))?$/s;
 
 /** The account ends at the first `@` after which a valid rest follows, so that a password may have `@`, `/` and `?`. */
-function splitUrl(text: string): AddressParts | null {
+function splitUrl(text: string): AddressFields | null {
   const isQueryFirst = /^[^@]*\?[^@]*=/.test(text);
   const signs = [...text.matchAll(/@/g)].map(({ index }) => index);
   for (const at of isQueryFirst || signs.length === 0 ? [-1, ...signs] : signs) {
@@ -86,7 +86,7 @@ function splitUrl(text: string): AddressParts | null {
   return null;
 }
 
-function accountOf(account: string): Pick<AddressParts, "user" | "password"> {
+function accountOf(account: string): Pick<AddressFields, "user" | "password"> {
   const [user, password] = splitAt(account, ":");
   return { user, password };
 }

@@ -1,4 +1,4 @@
-/** The routes of a server: whether it lives and is ready, and at a coordinator its transactions. */
+/** The endpoints of a server: whether it lives and is ready, and at a coordinator its transactions. */
 
 import type { RequestListener } from "node:http";
 import type { Hono } from "hono";
@@ -6,22 +6,22 @@ import { NemconError } from "../../runtime/errors/index.ts";
 import { METRICS_TYPE } from "../../runtime/metrics/index.ts";
 import type { PartHosts, TakePendingWork } from "../../runtime/values/index.ts";
 import type { Json, MemberService, MessageService, TransactionService } from "../index.ts";
-import { clusterRoutes } from "./cluster.ts";
-import { consoleRoutes, type ConsoleService } from "./console.ts";
+import { clusterEndpoints } from "./cluster.ts";
+import { consoleEndpoints, type ConsoleService } from "./console.ts";
 import { consoleStyle } from "./console-style.ts";
 import { answer } from "./exchange.ts";
 import { guarded } from "./guard.ts";
 import { listenerOf } from "./listener.ts";
 import { identifyCaller, type AuthorizeRequest, type RefusalOfSocket } from "./rights.ts";
-import { messageRoutes } from "./messages.ts";
+import { messageEndpoints } from "./messages.ts";
 import { methodsOf, openApi } from "./openapi.ts";
 import type { ServedAt } from "./origins.ts";
-import { pageRoutes } from "./page.ts";
-import { partRoutes } from "./parts.ts";
-import { pendingWorkRoutes } from "./pending-work.ts";
+import { pageEndpoints } from "./page.ts";
+import { partEndpoints } from "./parts.ts";
+import { pendingWorkEndpoints } from "./pending-work.ts";
 import { problemOf } from "./problem.ts";
-import { runRoutes } from "./runs.ts";
-import { eventRoutes, transactionRoutes } from "./transactions.ts";
+import { runEndpoints } from "./runs.ts";
+import { eventEndpoints, transactionEndpoints } from "./transactions.ts";
 
 export interface HttpServices {
   readonly transactions: TransactionService;
@@ -100,19 +100,19 @@ export function appOf({
   const link = devPage === null ? null : { url: devPage, text: "All servers, with buttons that break them" };
   const dashboard = { title: `${node} · nemcon`, script: "dashboard", link, style: consoleStyle };
   const first = services?.console === undefined ? dashboard : { ...dashboard, title: "nemcon", script: "console/main" };
-  app.route("/", pageRoutes({ "/": first, "/server": dashboard }));
+  app.route("/", pageEndpoints({ "/": first, "/server": dashboard }));
   if (services === null) return app;
-  if (services.console !== undefined) app.route("/v1/cluster", consoleRoutes(services.console));
+  if (services.console !== undefined) app.route("/v1/cluster", consoleEndpoints(services.console));
   else
     app.all("/v1/cluster/*", () => {
       throw new NemconError("NOT_AVAILABLE", "Only a coordinator can describe the cluster: send this request to one.");
     });
-  app.route("/v1/transactions", transactionRoutes(services.transactions));
-  app.route("/v1/runs", runRoutes(services.transactions));
-  app.route("/v1/parts", partRoutes(services.transactions, services.partHosts));
-  app.route("/v1/pending-work", pendingWorkRoutes(services.takePendingWork));
-  app.route("/v1/messages", messageRoutes(services.messages, stopping));
-  app.route("/v1", clusterRoutes(services.transactions, services.members));
-  app.route("/v1/events", eventRoutes(services.transactions, stopping));
+  app.route("/v1/transactions", transactionEndpoints(services.transactions));
+  app.route("/v1/runs", runEndpoints(services.transactions));
+  app.route("/v1/parts", partEndpoints(services.transactions, services.partHosts));
+  app.route("/v1/pending-work", pendingWorkEndpoints(services.takePendingWork));
+  app.route("/v1/messages", messageEndpoints(services.messages, stopping));
+  app.route("/v1", clusterEndpoints(services.transactions, services.members));
+  app.route("/v1/events", eventEndpoints(services.transactions, stopping));
   return app;
 }

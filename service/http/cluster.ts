@@ -1,4 +1,4 @@
-/** The routes that tell who is who, and can wait for the next change: the cluster's members, and the holder of a lock. */
+/** The endpoints that tell who is who, and can wait for the next change: the cluster's members, and the holder of a lock. */
 
 import { Hono, type Context } from "hono";
 import { NemconError } from "../../runtime/errors/index.ts";
@@ -14,17 +14,17 @@ function waitOf(context: Context): number {
 }
 
 /** @param members undefined: the server is a sidecar */
-export function clusterRoutes(
+export function clusterEndpoints(
   transactions: Pick<TransactionService, "lockHolder">,
   members: MemberService | undefined,
 ): Hono {
-  const routes = new Hono();
-  routes.get("/members", async (context) => {
+  const endpoints = new Hono();
+  endpoints.get("/members", async (context) => {
     if (members === undefined) throw new NemconError("NOT_AVAILABLE", "Ask a coordinator for the members.");
     const request = { after: context.req.query("after") ?? "", waitMs: waitOf(context) };
     return context.json(await members.list(callerOf(context), request));
   });
-  routes.get("/locks/:lock", async (context) => {
+  endpoints.get("/locks/:lock", async (context) => {
     const { at: participant = "" } = context.req.query();
     if (participant === "")
       throw new NemconError("INVALID_REQUEST", "Name the participant that stores the lock, as in ?at=shop.");
@@ -36,5 +36,5 @@ export function clusterRoutes(
     };
     return context.json(await transactions.lockHolder(callerOf(context, request.timeoutMs), request));
   });
-  return routes;
+  return endpoints;
 }

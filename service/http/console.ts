@@ -1,4 +1,4 @@
-/** The routes of the console, below /v1/cluster: the whole cluster as a coordinator finds it, and an operator's acts. */
+/** The endpoints of the console, below /v1/cluster: the whole cluster as a coordinator finds it, and an operator's acts. */
 
 import { Hono, type Context } from "hono";
 import { z } from "zod";
@@ -43,36 +43,36 @@ export interface ConsoleService {
   settle(caller: Caller, act: ParkedAct): Promise<Acted>;
 }
 
-export function consoleRoutes(service: ConsoleService): Hono {
-  const routes = new Hono();
-  routes.use(async (context, next) => {
+export function consoleEndpoints(service: ConsoleService): Hono {
+  const endpoints = new Hono();
+  endpoints.use(async (context, next) => {
     await next();
     context.header("Cache-Control", "no-store");
   });
-  routes.get("/", async (context) => context.json(await service.overview(callerOf(context))));
-  routes.get("/transactions", async (context) => {
+  endpoints.get("/", async (context) => context.json(await service.overview(callerOf(context))));
+  endpoints.get("/transactions", async (context) => {
     const given = [...listFilters, "page"].map((filter) => [filter, context.req.query(filter) ?? ""]);
     return context.json(await service.list(callerOf(context), Object.fromEntries(given) as ListFilters));
   });
-  routes.get("/transactions/:id", async (context) =>
+  endpoints.get("/transactions/:id", async (context) =>
     context.json(await service.transaction(callerOf(context), context.req.param("id"))),
   );
   const done = async (context: Context, act: TransactionAct): Promise<Response> =>
     context.json(await service.act(callerOf(context), act));
   for (const act of ["abort", "forget"] as const)
-    routes.post(`/transactions/:id/${act}`, async (context) => {
+    endpoints.post(`/transactions/:id/${act}`, async (context) => {
       const body = await read(context, consoleRequests.operatorAbort);
       return done(context, { ...body, act, transaction: context.req.param("id") });
     });
-  routes.post("/transactions/:id/resolve", async (context) => {
+  endpoints.post("/transactions/:id/resolve", async (context) => {
     const body = await read(context, consoleRequests.operatorResolve);
     return done(context, { ...body, act: "resolve", transaction: context.req.param("id") });
   });
-  routes.post("/transactions/:id/resolve-all", async (context) => {
+  endpoints.post("/transactions/:id/resolve-all", async (context) => {
     const body = await read(context, consoleRequests.operatorResolveAll);
     return context.json(await service.resolveAll(callerOf(context), { ...body, transaction: context.req.param("id") }));
   });
-  routes.get("/parked", async (context) => {
+  endpoints.get("/parked", async (context) => {
     const { at: participant = "", topic = "", consumer = "" } = context.req.query();
     if ([participant, topic, consumer].includes(""))
       throw new NemconError(
@@ -84,11 +84,11 @@ export function consoleRoutes(service: ConsoleService): Hono {
     );
   });
   for (const act of ["retry", "drop"] as const)
-    routes.post(`/parked/${act}`, async (context) => {
+    endpoints.post(`/parked/${act}`, async (context) => {
       const body = await read(context, consoleRequests.operatorParked);
       return context.json(await service.settle(callerOf(context), { ...body, act }));
     });
-  return routes;
+  return endpoints;
 }
 
 /** @throws NemconError INVALID_REQUEST */

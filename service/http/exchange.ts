@@ -1,4 +1,4 @@
-/** What routes need of a request, and how they answer with a problem. */
+/** What endpoints need of a request, and how they answer with a problem. */
 
 import type { Context } from "hono";
 import type { ContentfulStatusCode } from "hono/utils/http-status";

@@ -1,4 +1,4 @@
-/** Serves routes on Node's HTTP server. */
+/** Serves endpoints on Node's HTTP server. */
 
 import type { RequestListener } from "node:http";
 import { getRequestListener } from "@hono/node-server";

@@ -6,9 +6,9 @@ import { limits, parseJson, type MessageBatch } from "../../runtime/values/index
 import type { Json, MessageService } from "../index.ts";
 import { callerOf, wholeOf } from "./exchange.ts";
 
-export function messageRoutes(service: MessageService, stopping: AbortSignal): Hono {
-  const routes = new Hono();
-  routes.get("/", async (context) => {
+export function messageEndpoints(service: MessageService, stopping: AbortSignal): Hono {
+  const endpoints = new Hono();
+  endpoints.get("/", async (context) => {
     const page = {
       pageSize: Math.min(wholeOf(context, "pageSize", 0), limits.itemsPerPage),
       afterTopic: context.req.query("after") ?? "",
@@ -18,7 +18,7 @@ export function messageRoutes(service: MessageService, stopping: AbortSignal): H
     const topics = await service.topics(callerOf(context), participantOf(context), "", page);
     return context.json({ topics });
   });
-  routes.get("/:topic", async (context) => {
+  endpoints.get("/:topic", async (context) => {
     const { consumer = "", worker = "" } = context.req.query();
     const waitMs = wholeOf(context, "waitMs", 0);
     const request = {
@@ -38,7 +38,7 @@ export function messageRoutes(service: MessageService, stopping: AbortSignal): H
     const signal = AbortSignal.any([context.req.raw.signal, stopping]);
     return context.json(batchToJson(await service.read({ ...caller, signal }, request)));
   });
-  return routes;
+  return endpoints;
 }
 
 /** How long others do not get the messages that a worker was given, in milliseconds. */

@@ -26,13 +26,13 @@ const importMapHash = createHash("sha256").update(importMap).digest("base64");
 const policy = `default-src 'self'; style-src 'unsafe-inline'; img-src data:; script-src 'self' 'sha256-${importMapHash}'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'`;
 
 /** Pages by their paths, and their modules below `/pages/`. */
-export function pageRoutes(pages: Readonly<Record<string, WebPage>>): Hono {
+export function pageEndpoints(pages: Readonly<Record<string, WebPage>>): Hono {
   const all = readdirSync(folder, { recursive: true, encoding: "utf8" }).map((file) => file.replaceAll("\\", "/"));
   const files = new Set(all.filter((file) => file.endsWith(extension)));
-  const routes = new Hono();
+  const endpoints = new Hono();
   for (const [path, page] of Object.entries(pages))
-    routes.get(path, (context) => context.html(documentOf(page), 200, { "Content-Security-Policy": policy }));
-  return routes.on("GET", ["/pages/:file", "/pages/console/:file"], (context) => {
+    endpoints.get(path, (context) => context.html(documentOf(page), 200, { "Content-Security-Policy": policy }));
+  return endpoints.on("GET", ["/pages/:file", "/pages/console/:file"], (context) => {
     const file = context.req.path.slice("/pages/".length);
     const library = Object.hasOwn(libraries, file) ? libraries[file] : undefined;
     if (library === undefined && !files.has(file)) return context.notFound();

@@ -24,7 +24,7 @@ const TURN_MS = 5_000;
 const LONGEST_PAUSE_MS = 100;
 const HEADER_CHARACTERS = 300;
 
-export function partRoutes(service: TransactionService, hosts: PartHosts = new Map()): Hono {
+export function partEndpoints(service: TransactionService, hosts: PartHosts = new Map()): Hono {
   const ticketOf = ({ req }: Context): string => req.header(TICKET_HEADER) ?? "";
   const leave = (context: Context, failed: string): Promise<TransactionOutcome | null> =>
     service.leave(callerOf(context), { ticket: ticketOf(context), failed });
@@ -45,9 +45,9 @@ export function partRoutes(service: TransactionService, hosts: PartHosts = new M
     return (await offer(act, (call) => service.execute(callerOf(context), { ...request, operations: [call] }))).outcome;
   };
 
-  const routes = new Hono();
-  routes.onError((thrown, context) => refuse(context, problemOf(NemconError.from(thrown))));
-  routes.post("/", async (context) => {
+  const endpoints = new Hono();
+  endpoints.onError((thrown, context) => refuse(context, problemOf(NemconError.from(thrown))));
+  endpoints.post("/", async (context) => {
     const { transaction, participant } = await service.join(callerOf(context), ticketOf(context));
     const place = { transaction, participant };
     const blocksCommit = context.req.query("commit") === "blocked";
@@ -66,14 +66,14 @@ export function partRoutes(service: TransactionService, hosts: PartHosts = new M
       await sleep(pauseMs);
     }
   });
-  routes.post("/:id/:participant", async (context) => {
+  endpoints.post("/:id/:participant", async (context) => {
     const { id: transaction, participant } = context.req.param();
     const rows = rowsIn(await bodyOf(context));
     const outcome =
       (await run(context, { transaction, participant }, { kind: "close", rows })) ?? (await leave(context, ""));
     return outcome === null ? context.json({}) : refuseAfter(context, outcome);
   });
-  return routes;
+  return endpoints;
 }
 
 /** @throws NemconError INVALID_REQUEST */

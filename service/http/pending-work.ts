@@ -1,4 +1,4 @@
-/** The route by which an application tells its sidecar of work that follows a response. The work lasts as long as the connection. */
+/** The endpoint by which an application tells its sidecar of work that follows a response. The work lasts as long as the connection. */
 
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
@@ -8,7 +8,7 @@ import type { PendingWork, TakePendingWork } from "../../runtime/values/index.ts
 import { answer, textOf } from "./exchange.ts";
 import { problemOf } from "./problem.ts";
 
-export function pendingWorkRoutes(take: TakePendingWork | undefined): Hono {
+export function pendingWorkEndpoints(take: TakePendingWork | undefined): Hono {
   return new Hono().post("/", async (context) => {
     if (take === undefined) throw new NemconError("NOT_AVAILABLE", "Only a sidecar waits for an application's work.");
     const request = contextIn(await textOf(context));

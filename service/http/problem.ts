@@ -57,7 +57,7 @@ export function keyProblem({ transaction, reason, detail, retryable }: Aborted):
   };
 }
 
-/** For a route that has no outcome among its answers. */
+/** For an endpoint that has no outcome among its answers. */
 export function abortProblem({ transaction, reason, detail, retryable }: Aborted): Problem {
   const body = { ...described(409, reason, aborts[reason]?.meaning ?? reason, detail), retryable, transaction };
   return { status: 409, headers: {}, body };

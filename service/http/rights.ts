@@ -52,7 +52,7 @@ const operate = ["operate"] as const;
 const everybody = [] as const;
 
 /** One of the rights is enough. */
-export const rightsOfRoutes: Readonly<Record<string, readonly Right[]>> = {
+export const rightsOfEndpoints: Readonly<Record<string, readonly Right[]>> = {
   // What the pages consist of, and probes.
   "GET /": everybody,
   "GET /server": everybody,
@@ -98,7 +98,7 @@ export const rightsOfRoutes: Readonly<Record<string, readonly Right[]>> = {
   "GET /v1/messages/:topic": submit,
 };
 
-const patterns = Object.entries(rightsOfRoutes).map(([route, needed]) => {
+const patterns = Object.entries(rightsOfEndpoints).map(([route, needed]) => {
   return { pattern: new RegExp(`^${route.replaceAll(/:\w+/g, "[^/]+")}$`), needed };
 });
 
@@ -106,5 +106,5 @@ function rightsFor(method: string, path: string): readonly Right[] {
   const asked = `${method === "HEAD" ? "GET" : method} ${path}`;
   // Who asks for something else is told that there is no such thing, if it has any right to look around.
   const otherwise = asked.startsWith("POST /v1/cluster") ? operate : read;
-  return rightsOfRoutes[asked] ?? patterns.find(({ pattern }) => pattern.test(asked))?.needed ?? otherwise;
+  return rightsOfEndpoints[asked] ?? patterns.find(({ pattern }) => pattern.test(asked))?.needed ?? otherwise;
 }

@@ -4,17 +4,17 @@ import type { Hono } from "hono";
 import { createServer, listenExclusively } from "../../runtime/net/index.ts";
 import { guarded } from "./guard.ts";
 import { listenerOf } from "./listener.ts";
-import { pageRoutes, type WebPage } from "./page.ts";
+import { pageEndpoints, type WebPage } from "./page.ts";
 
 export interface HttpSite {
   close(): void;
 }
 
 /** @throws Error EADDRINUSE and others of the system */
-export async function serveSite(port: number, page: WebPage, routes: Hono): Promise<HttpSite> {
+export async function serveSite(port: number, page: WebPage, endpoints: Hono): Promise<HttpSite> {
   const app = guarded();
-  app.route("/", pageRoutes({ "/": page }));
-  app.route("/", routes);
+  app.route("/", pageEndpoints({ "/": page }));
+  app.route("/", endpoints);
   const server = createServer(listenerOf(app));
   await listenExclusively(server, port, "127.0.0.1");
   return {

@@ -23,9 +23,9 @@ import { keyProblem, problemOf } from "./problem.ts";
 
 const BODY = "the body";
 
-export function transactionRoutes(service: TransactionService): Hono {
-  const routes = new Hono();
-  routes.post("/", async (context) => {
+export function transactionEndpoints(service: TransactionService): Hono {
+  const endpoints = new Hono();
+  endpoints.post("/", async (context) => {
     const { key: ownKey, keyAt, protocol, timeoutMs, ...rest } = readTransaction(await bodyOf(context), BODY);
     const key = keyOf(context, ownKey);
     const branches = withKeyHome(rest.branches, key, keyAt);
@@ -40,14 +40,14 @@ export function transactionRoutes(service: TransactionService): Hono {
     };
     return told(context, await service.submit(callerOf(context, request.timeoutMs), request));
   });
-  routes.get("/", async (context) => {
+  endpoints.get("/", async (context) => {
     const { state = "", page = "" } = context.req.query();
     const request = { state, pageSize: wholeOf(context, "limit", 0), pageToken: page };
     const { transactions, next } = await service.list(callerOf(context), request);
     return context.json({ transactions: transactions.map(statusToJson), ...(next === "" ? {} : { next }) });
   });
-  for (const path of ["/begin", "/join", "/leave"]) routes.get(path, (context) => context.notFound());
-  routes.post("/begin", async (context) => {
+  for (const path of ["/begin", "/join", "/leave"]) endpoints.get(path, (context) => context.notFound());
+  endpoints.post("/begin", async (context) => {
     const body = readBegin(await textOf(context), BODY);
     const request = { since: 0, ...body, key: keyOf(context, body.key ?? ""), client: "", origin: originIn(context) };
     const { transaction, protocol, idleTimeoutMs, began, used, tickets } = await service.begin(
@@ -58,16 +58,16 @@ export function transactionRoutes(service: TransactionService): Hono {
     const begun = { transaction, protocol, idleTimeoutMs, began, ...(request.tickets && { tickets: tickets ?? [] }) };
     return context.json(begun, 201, { Location: placeOf(transaction) });
   });
-  routes.post("/join", async (context) => {
+  endpoints.post("/join", async (context) => {
     const { transaction, participant } = await service.join(callerOf(context), ticketOf(context));
     return context.json({ transaction, participant });
   });
-  routes.post("/leave", async (context) => {
+  endpoints.post("/leave", async (context) => {
     const request = { ...readLeave(await textOf(context), BODY), ticket: ticketOf(context) };
     const outcome = await service.leave(callerOf(context), request);
     return outcome === null ? context.json({}) : told(context, outcome, request.failed === "" ? 424 : 200);
   });
-  routes.post("/:id/branches/:participant", async (context) => {
+  endpoints.post("/:id/branches/:participant", async (context) => {
     const { id: transaction, participant } = context.req.param();
     const { native, ...work } = readWork(await bodyOf(context), BODY);
     const operations = native ? [asNative(work.operations, native, work.last)] : work.operations;
@@ -76,22 +76,22 @@ export function transactionRoutes(service: TransactionService): Hono {
     if (outcome !== null) return told(context, outcome);
     return context.json(native ? { reply: nativeReplyToJson(results) } : { results: resultsToJson(results) });
   });
-  routes.post("/:id/commit", async (context) => {
+  endpoints.post("/:id/commit", async (context) => {
     const commit = readCommit(await textOf(context), BODY);
     const caller = callerOf(context, commit.timeoutMs);
     return told(context, await service.commit(caller, { ...commit, transaction: context.req.param("id") }));
   });
-  routes.post("/:id/abort", async (context) =>
+  endpoints.post("/:id/abort", async (context) =>
     told(context, await service.abort(callerOf(context), context.req.param("id")), 200),
   );
-  routes.get("/:id", async (context) =>
+  endpoints.get("/:id", async (context) =>
     context.json(statusToJson(await service.get(callerOf(context), context.req.param("id")))),
   );
-  return routes;
+  return endpoints;
 }
 
 /** Every change of a transaction's state, or of all, as server-sent events. */
-export function eventRoutes(service: TransactionService, stopping: AbortSignal): Hono<{ Bindings: HttpBindings }> {
+export function eventEndpoints(service: TransactionService, stopping: AbortSignal): Hono<{ Bindings: HttpBindings }> {
   return new Hono<{ Bindings: HttpBindings }>().get("/", (context) =>
     streamSSE(context, async (stream) => {
       const gone = new AbortController();

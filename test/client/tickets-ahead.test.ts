@@ -20,7 +20,7 @@ async function shop(options = {}) {
     void (await Promise.all(["a", "b"].map((name) => tx.on(name).invite(serve))));
   const order = (more: TransactOptions = {}, work = callBoth) =>
     cluster.until(client.transact(work, { ...BOTH, ...more }));
-  const open = () => Array.from(coordinator().sessions.all(), ({ id }) => id);
+  const open = () => Array.from(coordinator().openTransactions.all(), ({ id }) => id);
   const entries = async () => (
     await cluster.settled(),
     ["a", "b"].map((name) => cluster.query(name, "SELECT * FROM entry").rows.length)

@@ -9,7 +9,7 @@ import { freePorts } from "../../runtime/process/ports.ts";
 import { connect } from "../../client/index.ts";
 import { prepareCoordinator } from "../../coordinator/index.ts";
 import { prepareParticipant } from "../../participant/index.ts";
-import { serveNodes, type NodeParts } from "../../runtime/node/index.ts";
+import { serveNodes, type NodeComponents } from "../../runtime/node/index.ts";
 import { silentLog } from "../../runtime/logs/index.ts";
 import { eventually } from "../system/processes.ts";
 
@@ -24,7 +24,7 @@ test.each([
   const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
   const shared = { listen, wal: { extendBytes: 1_048_576 } };
   const options = { log: silentLog(), keptWith };
-  const { running, nodes } = await serveNodes<NodeParts>([
+  const { running, nodes } = await serveNodes<NodeComponents>([
     prepareCoordinator({ ...shared, node: "coordinator-1", directory }, options),
     prepareParticipant({ ...shared, node: "orders", database, coordinators: [listen] }, options),
   ]);

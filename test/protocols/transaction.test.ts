@@ -2,12 +2,12 @@
 
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { parseTransactionId, transactionId, type TransactionIdParts } from "../../protocols/index.ts";
+import { parseTransactionId, transactionId, type TransactionIdFields } from "../../protocols/index.ts";
 
 const ID =
   /^([A-Za-z][A-Za-z0-9_-]{0,62})\.([0-9a-z]{4}|[1-9a-z][0-9a-z]{4,7})\.([0-9a-z]{8}|[1-9a-z][0-9a-z]{8,10})(?:-([0-9a-z]{8}))?$/;
 
-function byPattern(id: string): TransactionIdParts | null {
+function byPattern(id: string): TransactionIdFields | null {
   const [, coordinator, incarnation, sequence, group = ""] = ID.exec(id) ?? [];
   if (coordinator === undefined || incarnation === undefined || sequence === undefined) return null;
   return { coordinator, incarnation: Number.parseInt(incarnation, 36), sequence: Number.parseInt(sequence, 36), group };

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { readProxy, type ProxyFlags } from "../../proxy/options.ts";
-import { AtomicRoutes } from "../../proxy/routes.ts";
+import { AtomicPaths } from "../../proxy/atomic-paths.ts";
 
 const proxy = "[::]:80=app:3000";
 
@@ -45,7 +45,7 @@ test("flags are read, and without them there is no proxy", () => {
   });
 });
 
-const routes = new AtomicRoutes(["/Orders/", "/caf%C3%A9"]);
+const routes = new AtomicPaths(["/Orders/", "/caf%C3%A9"]);
 
 test.each([
   "/orders",
@@ -68,7 +68,7 @@ test.each([
 });
 
 test.each(["/", "/order", "/a/orders", "/a?next=/../orders", "http://orders/", "/%"])("%s is not atomic", (target) => {
-  expect([routes.has("POST", target), new AtomicRoutes(["/"]).has("POST", target)]).toEqual([false, true]);
+  expect([routes.has("POST", target), new AtomicPaths(["/"]).has("POST", target)]).toEqual([false, true]);
 });
 
 test.each([
@@ -81,5 +81,5 @@ test.each([
   ["/admin/../orders", true],
   ["//admin/orders", true],
 ])("with an exception, %s is atomic: %s", (target, isAtomic) => {
-  expect(new AtomicRoutes(["/", "/admin/orders"], ["/admin/"]).has("POST", target)).toBe(isAtomic);
+  expect(new AtomicPaths(["/", "/admin/orders"], ["/admin/"]).has("POST", target)).toBe(isAtomic);
 });

@@ -34,7 +34,7 @@ function open(options = { atOnce: 4, attempts: 2 }) {
 }
 
 test.each([threw, { kind: "refused", why: "422" } as const])(
-  "each attempt that $why uses up needs a new witness",
+  "each attempt that $why uses up needs a new later success",
   (trouble) => {
     const { fail, witness } = open();
     const bad = pendingAt(1);
@@ -43,7 +43,7 @@ test.each([threw, { kind: "refused", why: "422" } as const])(
   },
 );
 
-test("a request that was sent before the failure is no witness", () => {
+test("a request that was sent before the failure is no later success", () => {
   const { attempts, clock, begin, fail } = open({ atOnce: 4, attempts: 1 });
   const bad = pendingAt(1);
   const [first, early] = [begin(bad), begin(pendingAt(2))];
@@ -68,7 +68,7 @@ test("Retry-After holds for all messages", () => {
   expect(waitFor(witness)).toBe(7_000);
 });
 
-test("messages without a witness take turns, up to a second apart", () => {
+test("messages without a later success take turns, up to a second apart", () => {
   const { attempts, clock, begin, fail } = open();
   const heads = [1, 2, 3].map((position) => pendingAt(position));
   for (const head of heads) fail(head);

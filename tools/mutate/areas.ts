@@ -79,7 +79,7 @@ const nearestToOrm = {
   "orm/enlist/routes/sqlite/": [...unit("texts"), ...served("sqlite")],
   "orm/enlist/adapters/sqlite/": served("sqlite"),
   "orm/enlist/adapters/pools/sequelize-objects": served("effects"),
-  "orm/enlist/core/outbox": served("effects"),
+  "orm/enlist/core/held-messages": served("effects"),
   "orm/enlist/requests/grpc-server": served("calls"),
   "orm/enlist/requests/handler-run": served("keys", "effects"),
   "orm/enlist/requests/own-answers": served("keys", "effects"),
@@ -191,7 +191,7 @@ const nearestToVotes = Object.fromEntries(
       ...onSqlite("searches/earlier-rows", "searches/side-by-side", "interactive", "marks"),
       ...ofSchemas("beside-applications"),
     ],
-    "prepare/marks": onSqlite("marks"),
+    "prepare/high-values": onSqlite("high-values"),
     "prepare/verdict": ofCalls("answers", "waits"),
     "prepare/earlier-rows": [...ofRows, ...ofCalls("earlier-rows"), ...ofSchemas("outside", "parent-keys")],
     "prepare/touched-rows": [

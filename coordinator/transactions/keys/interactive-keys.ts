@@ -19,7 +19,7 @@ import type { AppliedAnswers } from "../applied-answers.ts";
 import type { Sender } from "../calls.ts";
 import type { InteractiveTransactions } from "../interactive.ts";
 import { notKnown, type KeyedSubmits, type MissingAnswer, type UsedKey } from "./keyed.ts";
-import type { ExecutedWork, Session, Sessions } from "../sessions.ts";
+import type { ExecutedWork, OpenTransaction, OpenTransactions } from "../open-transactions.ts";
 
 /** An outcome that is told in place of a begin or an abort, because of the key. */
 export interface KeyOutcome {
@@ -39,7 +39,7 @@ export interface KeyPlace {
 }
 
 export interface InteractiveKeysOptions {
-  readonly sessions: Pick<Sessions, "get">;
+  readonly openTransactions: Pick<OpenTransactions, "get">;
   readonly services: Pick<Engine["services"], "serviceOf">;
   readonly interactive: Pick<InteractiveTransactions, "execute" | "abort">;
   readonly keyed: Pick<KeyedSubmits, "ask" | "recall">;
@@ -62,8 +62,8 @@ const ANSWER_MS = 100;
  * The time for which a begin waits for its key. It ends before the caller's time, or a held key would look like a silent
  * coordinator. Over HTTP only the transaction's own limit says how long the caller waits.
  */
-export function waitingForKey(session: Session, caller: Waiting): Waiting {
-  const wholeMs = (): number => Math.min(caller.leftMs, session.leftMs?.() ?? Number.POSITIVE_INFINITY);
+export function waitingForKey(open: OpenTransaction, caller: Waiting): Waiting {
+  const wholeMs = (): number => Math.min(caller.leftMs, open.leftMs?.() ?? Number.POSITIVE_INFINITY);
   const reservedMs = Math.min(ANSWER_MS, wholeMs() / 10);
   return {
     get leftMs() {
@@ -125,12 +125,12 @@ export class InteractiveKeys {
    * @param first the transaction's first work at the home, which carries the key; absent: the key travels alone
    */
   async takeAtDefault(
-    session: Session,
+    open: OpenTransaction,
     home: NodeId,
     caller: Waiting,
     first?: Promise<ExecutedWork>,
   ): Promise<KeyOutcome | null> {
-    const { id: transaction, key } = session;
+    const { id: transaction, key } = open;
     assert(key !== null, "only a key has a home");
     const taken = await this.unlessStopped(key, first ?? this.lock(transaction, home, caller));
     if (taken.kind !== "aborted") return null;
@@ -140,18 +140,18 @@ export class InteractiveKeys {
   }
 
   private lock(id: TransactionId, home: NodeId, caller: Waiting): Promise<ExecutedWork> {
-    const { sessions, interactive } = this.options;
+    const { openTransactions, interactive } = this.options;
     const timeoutMs = Math.max(1, Math.floor(Math.min(caller.leftMs, ASKING_MS)));
     return interactive.execute(id, home, NO_WORK, timeoutMs).catch((thrown: unknown) => {
-      if (sessions.get(id) !== undefined) interactive.abort(id, () => undefined);
+      if (openTransactions.get(id) !== undefined) interactive.abort(id, () => undefined);
       throw thrown;
     });
   }
 
-  /** To be called before a request, since an abort ends the session. @returns null: it is not open, or has no key */
+  /** To be called before a request, since an abort ends the open transaction. @returns null: it is not open, or has no key */
   placeOf(transaction: TransactionId): KeyPlace | null {
-    const { sessions, services } = this.options;
-    const { key = null, keyAt = null } = sessions.get(transaction) ?? {};
+    const { openTransactions, services } = this.options;
+    const { key = null, keyAt = null } = openTransactions.get(transaction) ?? {};
     return key === null || keyAt === null ? null : { transaction, key, home: services.serviceOf(keyAt) };
   }
 
@@ -179,19 +179,19 @@ export class InteractiveKeys {
    * @throws NemconError MESSAGE_TOO_LARGE
    */
   async store(transaction: TransactionId, value: string, timeoutMs: number): Promise<void> {
-    const { sessions, interactive } = this.options;
-    const session = sessions.get(transaction);
-    if (session === undefined || session.key === null || session.keyAt === null) return;
+    const { openTransactions, interactive } = this.options;
+    const open = openTransactions.get(transaction);
+    if (open === undefined || open.key === null || open.keyAt === null) return;
     if (value.length > limits.keyValueLength)
       throw new NemconError(
         "MESSAGE_TOO_LARGE",
         `The value that the commit stores with the idempotency key has ${value.length} characters, and it may have at most ${limits.keyValueLength}. Store a reference to it.`,
       );
     const work = withHeading({ kind: "value", value });
-    await interactive.execute(transaction, session.keyAt, work, timeoutMs).catch((thrown: unknown) => {
+    await interactive.execute(transaction, open.keyAt, work, timeoutMs).catch((thrown: unknown) => {
       if (!NemconError.is(thrown)) throw thrown;
       // Another call has begun to end the transaction, and the commit says so.
-      if (session.isEnding || sessions.get(transaction) !== session) return;
+      if (open.isEnding || openTransactions.get(transaction) !== open) return;
       const detail = `The value could not be stored with the idempotency key. ${thrown.message}`;
       interactive.abort(transaction, () => undefined, detail);
     });

@@ -33,7 +33,7 @@ import { UNAPPLIED } from "../applied-answers.ts";
 import type { OnOutcome } from "../enlistment.ts";
 import type { InteractiveTransactions } from "../interactive.ts";
 import type { SubmitCall } from "../calls.ts";
-import { isAtHome } from "../sessions.ts";
+import { isAtHome } from "../open-transactions.ts";
 
 export interface KeyedCall extends SubmitCall {
   readonly key: TransactionKey;

@@ -5,7 +5,7 @@
 
 import type { Cause } from "../../../protocols/index.ts";
 import type { Scheduler } from "../../../runtime/engine/index.ts";
-import type { Session } from "../sessions.ts";
+import type { OpenTransaction } from "../open-transactions.ts";
 
 const MOST_RERUNS = 3;
 /** How long an accident counts for the next attempt. Slower attempts do little harm, and end at their timeout. */
@@ -21,7 +21,7 @@ export class Accidents {
   }
 
   /** @returns the cause with which this attempt aborts */
-  causeFor({ began }: Session, cause: Cause): Cause {
+  causeFor({ began }: OpenTransaction, cause: Cause): Cause {
     const earlier = this.counts.get(began);
     earlier?.expiry.cancel();
     const count = 1 + (earlier?.count ?? 0);

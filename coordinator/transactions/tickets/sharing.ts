@@ -4,22 +4,22 @@
  */
 
 import type { Cause, NodeId } from "../../../protocols/index.ts";
-import type { Session } from "../sessions.ts";
+import type { OpenTransaction } from "../open-transactions.ts";
 import { Wishes } from "./wishes.ts";
 
 export class SessionSharing {
   private readonly requested = new Wishes();
-  private readonly bySession = new WeakMap<Session, ReadonlySet<NodeId>>();
+  private readonly byTransaction = new WeakMap<OpenTransaction, ReadonlySet<NodeId>>();
 
   /** The choice is made at the begin, so that all tickets of an attempt at one participant are of one kind. */
-  begin(session: Session, named: readonly NodeId[]): void {
-    const requested = this.requested.of(session);
+  begin(open: OpenTransaction, named: readonly NodeId[]): void {
+    const requested = this.requested.of(open);
     if (named.length > 0 || requested !== undefined)
-      this.bySession.set(session, new Set([...named, ...(requested ?? [])]));
+      this.byTransaction.set(open, new Set([...named, ...(requested ?? [])]));
   }
 
-  has(session: Session, participant: NodeId): boolean {
-    return this.bySession.get(session)?.has(participant) === true;
+  has(open: OpenTransaction, participant: NodeId): boolean {
+    return this.byTransaction.get(open)?.has(participant) === true;
   }
 
   /**
@@ -28,11 +28,11 @@ export class SessionSharing {
    * @param cause the participant's answer to the service's failure. STATEMENT_REFUSED: one call has waited for another
    * @returns the cause with which this attempt aborts. Every client runs a transaction again after a conflict
    */
-  request(session: Session, cause: Cause, service: string): Cause {
+  request(open: OpenTransaction, cause: Cause, service: string): Cause {
     const { reason, participant } = cause;
     if (participant === null || (reason !== "NOT_JOINED" && reason !== "STATEMENT_REFUSED")) return cause;
-    this.requested.add(session, participant);
-    const detail = `Two calls to ${service} depend on each other, and need one database session. transact runs again with one; a retry over HTTP needs the field since. To save that run, begin with shared: ["${service}"].`;
+    this.requested.add(open, participant);
+    const detail = `Two calls to ${service} depend on each other, and need one database open. transact runs again with one; a retry over HTTP needs the field since. To save that run, begin with shared: ["${service}"].`;
     return { reason: "CONFLICT", detail, participant };
   }
 }

@@ -1,7 +1,7 @@
 /** What services have asked of a transaction's next attempts. Nothing here is durable: what is forgotten costs one more attempt. */
 
 import type { NodeId } from "../../../protocols/index.ts";
-import type { Session } from "../sessions.ts";
+import type { OpenTransaction } from "../open-transactions.ts";
 
 const MOST_REMEMBERED = 4_096;
 
@@ -10,19 +10,19 @@ export class Wishes {
   /** By `attemptsOf`, the oldest first. */
   private readonly byAttempts = new Map<string, ReadonlySet<NodeId>>();
 
-  add(session: Session, participant: NodeId): void {
-    const attempts = attemptsOf(session);
+  add(open: OpenTransaction, participant: NodeId): void {
+    const attempts = attemptsOf(open);
     this.byAttempts.set(attempts, new Set([...(this.byAttempts.get(attempts) ?? []), participant]));
     const [oldest = ""] = this.byAttempts.keys();
     if (this.byAttempts.size > MOST_REMEMBERED) this.byAttempts.delete(oldest);
   }
 
-  of(session: Session): ReadonlySet<NodeId> | undefined {
-    return session.isRetry || session.key !== null ? this.byAttempts.get(attemptsOf(session)) : undefined;
+  of(open: OpenTransaction): ReadonlySet<NodeId> | undefined {
+    return open.isRetry || open.key !== null ? this.byAttempts.get(attemptsOf(open)) : undefined;
   }
 }
 
 /** All attempts of a transaction have the start time of the first. A request that its client repeats has only its key. */
-function attemptsOf({ began, caller, key }: Session): string {
+function attemptsOf({ began, caller, key }: OpenTransaction): string {
   return JSON.stringify([caller, key?.key ?? began]);
 }

@@ -172,7 +172,7 @@ export class Dialogue {
     const askedMs = world.timeline.nowMs;
     // If it is not open, the answer is the transaction's outcome, which has no time limit: other nodes may have to be
     // asked.
-    const isOpen = coordinator.sessions.get(id) !== undefined;
+    const isOpen = coordinator.openTransactions.get(id) !== undefined;
     const isAnswered = world.clients.send(at, () => `work "${item}" of ${id} at ${participant}`);
     this.tell((probe) => probe.asked?.(id));
     this.underway += 1;

@@ -4,7 +4,7 @@
  * relay's position are written straight into the participant's tables, since judges of transactions allow no lost commit.
  */
 
-import { isInStream, marksWith, type Marks } from "../../../relay/marks.ts";
+import { isInStream, positionsWith, type LanePositions } from "../../../relay/positions.ts";
 import type { TableChange } from "../../../participant/tables/index.ts";
 import { randomFor, type SeededRandom } from "../../random.ts";
 import { hashOf } from "../world/digest.ts";
@@ -44,7 +44,7 @@ export class SimulatedRelay {
   /** By message, which is named as its transaction. */
   private readonly committedMs = new Map<string, number>();
   private readonly stream = new Set<string>();
-  private marks: Marks = new Map();
+  private marks: LanePositions = new Map();
   isStopped = false;
 
   constructor(world: World, planned: PlannedRelay, seed: number, report: (what: string) => void) {
@@ -94,7 +94,7 @@ export class SimulatedRelay {
       if (!hasArrived(this.marks, SOURCE, { lane, lanes }, message)) {
         if (this.stream.has(transaction)) this.report(`${what} gets into the stream twice`);
         this.stream.add(transaction);
-        this.marks = marksWith(this.marks, SOURCE, { lane, lanes }, message);
+        this.marks = positionsWith(this.marks, SOURCE, { lane, lanes }, message);
         if (this.random.chance(DEATH_RATE)) return;
       } else if (!this.stream.has(transaction)) this.report(`${what} is taken, and is not in the stream`);
     }

@@ -168,7 +168,7 @@ export class Services {
   private answersEarly({ dialogue, participant, invitation, ticket }: Call): boolean {
     if (invitation.fault !== "none" || this.world.random.next() >= EARLY_SHARE) return false;
     const { coordinator } = dialogue.at;
-    const session = coordinator.sessions.get(dialogue.id);
+    const session = coordinator.openTransactions.get(dialogue.id);
     const { tickets } = coordinator.interactive;
     // The last work begins its commit without a request, which could say that a part is closing.
     if (session?.initiator !== null || !tickets.awaitingClosing(session).has(participant)) return false;

@@ -55,7 +55,7 @@ export class ClientRules implements Probe {
     const commitMs = timeoutMs || options.times.voteMs;
     this.sessions.set(id, { underway: 0, askedMs: nowMs, heardMs: nowMs, givenUpBy: null, told: null, commitMs });
     const { name, coordinator } = this.world.coordinatorOf(id);
-    const { size } = coordinator.sessions;
+    const { size } = coordinator.openTransactions;
     if (size > options.queue)
       this.report("limits", `${name} takes ${id}: ${size} transactions are open, and ${options.queue} may be`);
   }

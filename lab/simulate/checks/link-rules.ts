@@ -93,7 +93,7 @@ export class LinkRules implements Probe {
     this.later(host, AGAIN_MS, () => {
       const isDue =
         host.coordinator === coordinator &&
-        coordinator.sessions.get(id)?.branches.get(to)?.waiting[0]?.number === body.item;
+        coordinator.openTransactions.get(id)?.branches.get(to)?.waiting[0]?.number === body.item;
       if (isDue && (this.sentMs.get(`${id} ${to}`) ?? 0) <= nowMs)
         this.report("progress", `work of ${id} for ${to} was lost, and ${from} does not send it again`);
     });

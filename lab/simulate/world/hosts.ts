@@ -89,7 +89,7 @@ export class CoordinatorHost extends Host {
 
   /** Whether a client may still add statements to the transaction. */
   isOpenForWork(id: TransactionId): boolean {
-    return this.isAlive && !this.runsStaleDirectory && this.coordinator.sessions.get(id) !== undefined;
+    return this.isAlive && !this.runsStaleDirectory && this.coordinator.openTransactions.get(id) !== undefined;
   }
 
   /**

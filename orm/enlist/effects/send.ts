@@ -35,7 +35,7 @@ export async function send(
     if (scope.mayHaveSurvivors) throw invalid(AMBIGUOUS_EFFECT);
     checkName(at, "The option at");
     const message = toMessageOperation({ topic, body, key, delayMs });
-    scope.outbox.add({ effect: scope.newEffect(), at, message, client });
+    scope.heldMessages.add({ effect: scope.newEffect(), at, message, client });
   } catch (thrown) {
     // The work must not commit without its message, also if nobody awaits this call.
     throw scope.fail(thrown);

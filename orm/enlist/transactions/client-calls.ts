@@ -27,7 +27,7 @@ function requestOf(scope: TransactionScope): EnlistedRequest<Client, JoinedTrans
     refuse: (why) => scope.refuse(why),
     noteWait: (operation) => scope.waits.time(operation),
     checkCommit: (transaction) => {
-      if (transaction === scope.transactionId && !scope.outbox.isEmpty)
+      if (transaction === scope.transactionId && !scope.heldMessages.isEmpty)
         throw scope.refuse(
           "The work begins the commit before the messages of service.send have left. Let transact commit, without an initiator.",
         );
@@ -36,8 +36,8 @@ function requestOf(scope: TransactionScope): EnlistedRequest<Client, JoinedTrans
       if (transaction !== scope.transactionId) return false;
       const effect = scope.newEffect();
       // A message must not overtake those that wait.
-      if (!effect.isLocal && scope.outbox.isEmpty) return false;
-      scope.outbox.add({ effect, at, message });
+      if (!effect.isLocal && scope.heldMessages.isEmpty) return false;
+      scope.heldMessages.add({ effect, at, message });
       return true;
     },
   };

@@ -6,7 +6,7 @@
 import { h, render, type ComponentChild } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { failureOf, request } from "./console/api.ts";
-import { Table } from "./console/parts.ts";
+import { Table } from "./console/components.ts";
 import { SignIn } from "./console/sign-in.ts";
 import { durationText, numberText } from "./format.ts";
 import { boundOf, rateOf, sumOf, type Sample } from "./history.ts";

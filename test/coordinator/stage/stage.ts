@@ -2,7 +2,7 @@
 
 import type { BeginCall, SubmitCall, WorkCall } from "../../../coordinator/transactions/calls.ts";
 import type { KeyedCall } from "../../../coordinator/transactions/keys/keyed.ts";
-import type { Session } from "../../../coordinator/transactions/sessions.ts";
+import type { OpenTransaction } from "../../../coordinator/transactions/open-transactions.ts";
 import { assert, type Answer, type TransactionId } from "../../../protocols/index.ts";
 import { packWork, ticketOperation, ticketsIn, type BranchOperation } from "../../../runtime/values/index.ts";
 import { idInBlock } from "../../../service/grpc/index.ts";
@@ -10,7 +10,7 @@ import type { TransactionStatus } from "../../../service/index.ts";
 import { ScriptedCluster } from "./cluster.ts";
 import { branchesAt, KEY, sender, WAITING } from "./values.ts";
 
-type Transaction = Pick<Session, "id">;
+type Transaction = Pick<OpenTransaction, "id">;
 
 const SUBMIT = {
   id: null,
@@ -24,7 +24,7 @@ const SUBMIT = {
 export class Stage extends ScriptedCluster {
   readonly calls = this.coordinator.interactiveCalls;
   readonly interactive = this.coordinator.interactive;
-  readonly sessions = this.coordinator.sessions;
+  readonly openTransactions = this.coordinator.openTransactions;
 
   /** Submits work for `a` and `b`. The list of answers grows as they come. */
   submit(more: Partial<SubmitCall> = {}): { id: TransactionId; answers: Answer[] } {
@@ -50,10 +50,10 @@ export class Stage extends ScriptedCluster {
     return idInBlock(block, block.first, "");
   }
 
-  begin(call: BeginCall = {}, protocol = "2pc"): Session {
-    const session = this.sessions.get(this.interactive.begin(protocol, { caller: "ann", ...call }).id);
-    assert(session !== undefined, "a transaction that has just begun is open");
-    return session;
+  begin(call: BeginCall = {}, protocol = "2pc"): OpenTransaction {
+    const open = this.openTransactions.get(this.interactive.begin(protocol, { caller: "ann", ...call }).id);
+    assert(open !== undefined, "a transaction that has just begun is open");
+    return open;
   }
 
   /** Sends one operation, by default to `a`. */

@@ -16,7 +16,7 @@ function coordinator() {
   }
   stage.reportServers(["A", "B"]);
   const work = (number: number, at: string) =>
-    stage.sessions.work(stage.sessions.get(id(number))!, at, WORK, VOTE_MS, (worked) => {
+    stage.openTransactions.work(stage.openTransactions.get(id(number))!, at, WORK, VOTE_MS, (worked) => {
       // The detail of an abort begins with the participant that has caused it.
       if (at === "A" && worked.kind === "aborted")
         aborted.push(`${number} ${worked.reason} at ${worked.detail.split(":")[0]}`);

@@ -62,12 +62,12 @@ describe("the status of a transaction", () => {
   ])("that is open has the names that clients use, and with %d remembered it has %j", async (recent, remembered) => {
     const stage = new Stage({ recent });
     stage.a.neverVotes();
-    const session = stage.begin({ key: KEY, keyAt: "a" });
-    await stage.work(session, UPDATE);
+    const open = stage.begin({ key: KEY, keyAt: "a" });
+    await stage.work(open, UPDATE);
     await stage.pass(5);
-    await stage.commit(session);
-    expect(await stage.status(session)).toStrictEqual({
-      transaction: session.id,
+    await stage.commit(open);
+    expect(await stage.status(open)).toStrictEqual({
+      transaction: open.id,
       protocol: "2pc",
       state: "preparing",
       reason: "",

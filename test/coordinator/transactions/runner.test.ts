@@ -18,11 +18,11 @@ describe("a commit", () => {
 
   test("aborts at once if a participant is down, and only branches that have begun hear of it", async () => {
     const stage = new Stage();
-    const session = stage.begin({ initiator: "a" });
-    for (const participant of ["b", "c"]) await stage.work(session, UPDATE, { participant });
+    const open = stage.begin({ initiator: "a" });
+    for (const participant of ["b", "c"]) await stage.work(open, UPDATE, { participant });
     await stage.takeDown("c@1");
     const { reason, detail } = unlinked(["c@1"]);
-    expect(await stage.work(session, UPDATE, { last: true })).toMatchObject({ answer: { reason, detail } });
+    expect(await stage.work(open, UPDATE, { last: true })).toMatchObject({ answer: { reason, detail } });
     expect([stage.prepares, stage.sentAs("decision")]).toMatchObject([[], [{ to: "b@1" }, { to: "c@1" }]]);
   });
 
@@ -63,10 +63,10 @@ describe("a commit", () => {
 
   test("of a session ends the session, and has the branches that have worked with its age", async () => {
     const stage = new Stage();
-    const session = stage.begin({ since: 3 });
-    await stage.work(session, UPDATE);
-    await stage.commit(session, { timeoutMs: 700 });
-    expect([stage.sessions.size, stage.sent]).toMatchObject([0, [{ began: 3 }]]);
+    const open = stage.begin({ since: 3 });
+    await stage.work(open, UPDATE);
+    await stage.commit(open, { timeoutMs: 700 });
+    expect([stage.openTransactions.size, stage.sent]).toMatchObject([0, [{ began: 3 }]]);
     expect(stage.prepares).toMatchObject([{ to: "a@1", timeoutMs: 700, body: { token: TOKEN, workCount: 1 } }]);
   });
 });

@@ -10,10 +10,10 @@ const BLANK = { transaction: "t", reason: "", detail: "", startedAt: null, ended
 
 test("a session is active since its start, at the participants that have had work", async () => {
   const stage = new Stage({ recent: 0 });
-  const session = stage.begin();
-  await stage.work(session, UPDATE);
+  const open = stage.begin();
+  await stage.work(open, UPDATE);
   const expected = { protocol: "2pc", state: "active", participants: ["a"], startedAt: new Date(CALENDAR_MS) };
-  expect(await stage.status(session)).toEqual({ ...BLANK, ...expected, transaction: session.id });
+  expect(await stage.status(open)).toEqual({ ...BLANK, ...expected, transaction: open.id });
 });
 
 test.each([

@@ -5,7 +5,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { Admission } from "../../../coordinator/admission/admission.ts";
 import { InteractiveTransactions } from "../../../coordinator/transactions/interactive.ts";
-import { Sessions } from "../../../coordinator/transactions/sessions.ts";
+import { OpenTransactions } from "../../../coordinator/transactions/open-transactions.ts";
 import type { Protocols } from "../../../lab/simulate/capabilities.ts";
 import { found, type RuleName } from "../../../lab/simulate/checks/judges.ts";
 import { runSchedule } from "../../../lab/simulate/run.ts";
@@ -37,7 +37,7 @@ const mistakes: readonly Mistake[] = [
     what: "work that is under way does not keep a transaction from being idle",
     rule: "progress",
     protocol: "2pc",
-    plant: () => vi.spyOn(Sessions.prototype, "isBusy").mockReturnValue(false),
+    plant: () => vi.spyOn(OpenTransactions.prototype, "isBusy").mockReturnValue(false),
   },
   {
     what: "what was admitted is never given back",

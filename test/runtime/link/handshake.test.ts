@@ -179,7 +179,7 @@ describe("a stranger on the wire", () => {
   test.each([
     ["bytes that are no frame", { version: 5, rows: Buffer.from([63]) }],
     ["a version that was not agreed", { version: 2, rows: Buffer.alloc(0) }],
-  ])("that sends %s loses its session", async (_what, { version, rows }) => {
+  ])("that sends %s loses its connection", async (_what, { version, rows }) => {
     const { c, stranger } = await connect();
     await stranger.link();
     await c.next("up");

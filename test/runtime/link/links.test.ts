@@ -1,4 +1,4 @@
-/** Links between nodes in one process: the handshake, frames both ways, calls, sessions that come and go. */
+/** Links between nodes in one process: the handshake, frames both ways, calls, connections that come and go. */
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -128,7 +128,7 @@ describe("the handshake refuses", () => {
 
 test("another node than the one that was expected at an address is refused, and its link with others is left alone", async () => {
   const { c, p, address } = await linked();
-  // The same server by another name: a second session would take the place of the first.
+  // The same server by another name: a second connection would take the place of the first.
   p.links.dial(address.replace("127.0.0.1", "localhost"), "service-of-c1");
   const [{ refused }, told] = await Promise.all([p.next("refused"), c.next("refused")]);
   expect(refused).toMatchObject({ node: "c1", reason: "WRONG_NODE", byPeer: false });
@@ -154,7 +154,7 @@ test("before its messages a frame says how far its sender's journal has come, an
   expect(c.links.peers()).toMatchObject([{ node: "p1", up: false, queuedBytes: 0 }]);
 });
 
-test("a newer session of a node takes the place of its older one", async () => {
+test("a newer connection of a node takes the place of its older one", async () => {
   const { c, p, address } = await linked();
   const again = participant("p1", { starts: [{ incarnation: 2, boot: 2, sequence: 0 }] });
   again.links.dial(address);

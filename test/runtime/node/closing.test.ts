@@ -15,7 +15,7 @@ test("a closed node's timers and turns do not run", async () => {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const prepared = prepareAcceptor({ node: "a1", directory, wal: { extendBytes: 0 } }, { log: silentLog() });
   const node = await prepared.open({ security: ownMachine, address: () => "" });
-  const { scheduler } = (node.parts.core.engine as unknown as { options: { scheduler: Scheduler } }).options;
+  const { scheduler } = (node.components.core.engine as unknown as { options: { scheduler: Scheduler } }).options;
   const ran: string[] = [];
   const plan = (when: string) => {
     scheduler.soon(() => ran.push(`turn ${when}`));

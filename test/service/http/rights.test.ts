@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { appOf } from "../../../service/http/app.ts";
-import { rightsOfRoutes } from "../../../service/http/rights.ts";
+import { rightsOfEndpoints } from "../../../service/http/rights.ts";
 import { NemconError } from "../../../runtime/errors/index.ts";
 import { rightsOfMethods } from "../../../runtime/grpc/index.ts";
 
@@ -11,7 +11,7 @@ test("each route says which right it needs", () => {
   const routes = app.routes.filter(({ method }) => method !== "ALL").map(({ method, path }) => `${method} ${path}`);
   // It only says that there is nothing: an id is no word.
   const known = [
-    ...Object.keys(rightsOfRoutes),
+    ...Object.keys(rightsOfEndpoints),
     ...["begin", "join", "leave"].map((word) => `GET /v1/transactions/${word}`),
   ];
   expect([...new Set(routes)].toSorted()).toEqual(known.toSorted());
@@ -34,11 +34,11 @@ test.each([
   ["GET /v1/messages", "Messages/ListTopics"],
   ["GET /v1/messages/:topic", "Messages/ReadMessages"],
 ])("%s needs the same right as %s", (route, method) => {
-  expect(rightsOfRoutes[route]).toEqual(rightsOfMethods[`/nemcon.v1.${method}`]);
+  expect(rightsOfEndpoints[route]).toEqual(rightsOfMethods[`/nemcon.v1.${method}`]);
 });
 
 test("metrics and what is in doubt are for those who may read", () => {
-  expect([rightsOfRoutes["GET /metrics"], rightsOfRoutes["GET /v1/in-doubt"]]).toEqual([["read"], ["read"]]);
+  expect([rightsOfEndpoints["GET /metrics"], rightsOfEndpoints["GET /v1/in-doubt"]]).toEqual([["read"], ["read"]]);
 });
 
 test("events end for a caller who has lost the right", async () => {

@@ -13,7 +13,7 @@ import { connect, NemconError, type Client } from "../../../client/index.ts";
 import { channelOptions } from "../../../runtime/grpc/channel.ts";
 import { channelTo, securityOf } from "../../../runtime/net/index.ts";
 import { rightsOfMethods, services } from "../../../runtime/grpc/index.ts";
-import { rightsOfRoutes } from "../../../service/http/rights.ts";
+import { rightsOfEndpoints } from "../../../service/http/rights.ts";
 import { main } from "../dev.ts";
 import { eventually } from "../processes.ts";
 import { SecuredNodes, type Answer, type Started } from "./secured.ts";
@@ -212,7 +212,7 @@ describe.each(Object.entries(granted))("%s has the rights %j", (name, own) => {
     expect(refused).toEqual(expected);
   });
 
-  test.each(Object.entries(rightsOfRoutes))("over HTTP: %s needs one of %j", async (route, needed) => {
+  test.each(Object.entries(rightsOfEndpoints))("over HTTP: %s needs one of %j", async (route, needed) => {
     const [method, path = ""] = route.split(" ");
     const may = needed.length === 0 || needed.some((right) => own.includes(right));
     const answer = await ask(path.replaceAll(/:\w+/g, "unknown"), name, method === "POST" ? "{}" : undefined);

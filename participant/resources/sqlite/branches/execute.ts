@@ -144,7 +144,7 @@ export class Executor {
       const clashes = obstacleOf(this.open.lockTable.clashes(transaction, exact));
       this.open.lockTable.takeAnyway(transaction, redo.locks);
       assert(clashes === null, `two prepared branches hold one lock: ${transaction}: ${clashes?.detail}`);
-      const made = { signatures: redo.signatures, rows: redo.rows, marks: redo.marks };
+      const made = { signatures: redo.signatures, rows: redo.rows, highValues: redo.highValues };
       const { began, votedAtOnce, own, ignoresForeignKeys = false, mayRenumber = false } = redo;
       this.tables.order.voted(transaction, own, redo.rank);
       this.open.branches.set(transaction, {
@@ -184,8 +184,8 @@ export class Executor {
       this.open.forget(transaction);
       return { kind: "prepared", vote: "no", reason: "CONSTRAINT", detail: branch.brokenKey };
     }
-    const { rows, marks } = branch.changes;
-    const isNoChange = rows.length === 0 && marks.size === 0 && branch.own.length === 0;
+    const { rows, highValues } = branch.changes;
+    const isNoChange = rows.length === 0 && highValues.size === 0 && branch.own.length === 0;
     if (isNoChange && !holds && !isAlwaysKept(branch.key)) {
       this.open.forget(transaction);
       return { kind: "prepared", vote: "read-only", result };

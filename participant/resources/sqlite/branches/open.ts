@@ -53,8 +53,8 @@ export class OpenBranches implements Others {
   reservedBy(self: TransactionId, table: string): bigint {
     let reserved = -1n;
     for (const [transaction, { changes }] of this.branches) {
-      const mark = changes.marks.get(table) ?? reserved;
-      if (transaction !== self && mark > reserved) reserved = mark;
+      const highValue = changes.highValues.get(table) ?? reserved;
+      if (transaction !== self && highValue > reserved) reserved = highValue;
     }
     return reserved;
   }

@@ -99,9 +99,9 @@ export class PartCalls {
     const { changes } = read;
     const obstacle = obstacleOf(open.lockTable.take(transaction, read.locks));
     if (obstacle !== null) return obstacle;
-    for (const [name, mark] of changes.marks)
+    for (const [name, highValue] of changes.highValues)
       if (
-        mark !== earlier.marks.get(name) &&
+        highValue !== earlier.highValues.get(name) &&
         open.reservedBy(transaction, name) > (session.committed.sequence(name) ?? 0n)
       )
         throw new Refusal("CONFLICT", `Another transaction has drawn ids of ${name}. Begin again.`);

@@ -59,11 +59,11 @@ export class PartCapture {
     return `json_array(${[HEADER, ...this.indexes.map(({ version }) => version)].map((query) => `(${query})`).join()})`;
   }
 
-  /** SQL for the names and values of all AUTOINCREMENT marks. */
-  get marksSql(): string {
-    const marks =
+  /** SQL for the names and values of all AUTOINCREMENT high values. */
+  get highValuesSql(): string {
+    const highValues =
       "SELECT group_concat(',t' || hex(name) || ',i' || coalesce(CAST(seq AS INTEGER), 0), '') FROM main.sqlite_sequence";
-    return this.schema.hasSequences ? `coalesce((${marks}), '')` : "''";
+    return this.schema.hasSequences ? `coalesce((${highValues}), '')` : "''";
   }
 
   /** A line for each listed key: the table's number, whether a row has arrived there, the key, and the row with what is computed for it. */
@@ -107,7 +107,7 @@ export class PartCapture {
     const hasChanged = (at: number, query: string): string =>
       `FROM nemcon_part_open WHERE versions ->> ${at} IS NOT (${query})`;
     return [
-      `SELECT 'secret:${this.secret};marks:' || ${this.marksSql} AS line`,
+      `SELECT 'secret:${this.secret};marks:' || ${this.highValuesSql} AS line`,
       "SELECT start FROM nemcon_part_open WHERE broken",
       `SELECT 'schema' ${hasChanged(0, HEADER)}`,
       "SELECT 'attached' FROM pragma_database_list WHERE seq > 1",

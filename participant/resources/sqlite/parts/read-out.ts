@@ -81,14 +81,14 @@ export function parseCapturedRows(text: string, request: OpenRequest, committed:
     throw refused(
       "These rows were not read from this participant's file. Give the application and its participant the same file.",
     );
-  const [started, writeCount, startMarks = ""] = fieldsOf("start")[0] ?? [];
+  const [started, writeCount, startHighValues = ""] = fieldsOf("start")[0] ?? [];
   if (started !== id)
     throw refused(
       "The request ended its part's transaction, as by ROLLBACK. What it wrote afterwards may have committed alone.",
     );
   for (const [kind, why] of Object.entries(UNCAPTURED)) if (lines.has(kind)) throw refused(why);
   if (writeCount !== writeCountOf(committed)) throw overwritten();
-  const marks = raisedMarks(request, committed, startMarks, fieldsOf("marks")[0]?.[0] ?? "");
+  const highValues = raisedHighValues(request, committed, startHighValues, fieldsOf("marks")[0]?.[0] ?? "");
   if (!isPutBack(fieldsOf("earlier-row"), request, committed))
     throw refused(
       "The rows of an earlier call could not be put back, as after a swap of unique values. Make one call of both.",
@@ -113,7 +113,7 @@ export function parseCapturedRows(text: string, request: OpenRequest, committed:
   const counts = new Map(fieldsOf("count").map(([number, count = ""]) => [tableAt(capture, number), count]));
   const { rows, signatures, locks } = effectOf(touched, []);
   return {
-    changes: { rows, signatures, marks: new Map([...earlier.marks, ...marks]) },
+    changes: { rows, signatures, highValues: new Map([...earlier.highValues, ...highValues]) },
     locks,
     writeCount,
     indexTotals,
@@ -178,35 +178,35 @@ function withoutSigns(image: Image | null): Image | null {
   return image?.map((value) => (value === 0 ? 0 : value)) ?? null;
 }
 
-function raisedMarks(
+function raisedHighValues(
   { capture }: OpenRequest,
   committed: Rows,
   startText: string,
   endText: string,
 ): Map<string, bigint> {
-  const [start, end] = [marksIn(startText), marksIn(endText)];
+  const [start, end] = [highValuesIn(startText), highValuesIn(endText)];
   const raised = new Map<string, bigint>();
   for (const name of new Set([...start.keys(), ...end.keys()])) {
-    const [before = null, mark = null] = [start.get(name), end.get(name)];
-    if (mark === before) continue;
-    if (mark === null || mark < (before ?? 0n) || capture.schema.tables.get(name.toLowerCase())?.autoincrement !== true)
+    const [before = null, highValue = null] = [start.get(name), end.get(name)];
+    if (highValue === before) continue;
+    if (highValue === null || highValue < (before ?? 0n) || capture.schema.tables.get(name.toLowerCase())?.autoincrement !== true)
       throw refused(
         "The request lowered a number in sqlite_sequence, which a part can't do. Leave that table to AUTOINCREMENT.",
       );
-    // An insert that was ignored, or deleted again, moves a mark and leaves no row.
+    // An insert that was ignored, or deleted again, moves a high value and leaves no row.
     if (committed.sequence(name) !== before) throw overwritten();
-    raised.set(name, mark);
+    raised.set(name, highValue);
   }
   return raised;
 }
 
-function marksIn(text: string): Map<string, bigint> {
+function highValuesIn(text: string): Map<string, bigint> {
   const values = parseValues(text);
-  const marks = new Map<string, bigint>();
+  const highValues = new Map<string, bigint>();
   for (let at = 0; at < values.length; at += 2) {
-    const [name, mark] = values.slice(at, at + 2);
-    if (typeof name !== "string" || typeof mark !== "bigint") throw unreadableRows();
-    marks.set(name, mark);
+    const [name, highValue] = values.slice(at, at + 2);
+    if (typeof name !== "string" || typeof highValue !== "bigint") throw unreadableRows();
+    highValues.set(name, highValue);
   }
-  return marks;
+  return highValues;
 }

@@ -18,9 +18,9 @@ export const WRITE_COUNT = `SELECT coalesce((SELECT value FROM main.nemcon_meta 
 const BODY = `SELECT '{"rows":"' || iif(length(lines) > ${PART_CHARACTERS}, 'large', lines) || '"}' FROM (SELECT group_concat(line, ';') AS lines FROM (`;
 const READ_OUT = `SELECT ${quoteText(BODY)} || ${withKnownFunctions("group_concat(query, ' UNION ALL ')")} || '))' FROM nemcon_part_sql WHERE number IN (SELECT ${HEADING} UNION SELECT number FROM nemcon_part_keys)`;
 
-/** A row whose id an UPDATE has raised is put back by an INSERT, which would raise the table's mark too. */
-const SAVE_MARKS = "UPDATE nemcon_part_open SET versions = (SELECT json_group_object(name, seq) FROM sqlite_sequence)";
-const RESTORE_MARKS =
+/** A row whose id an UPDATE has raised is put back by an INSERT, which would raise the table's high value too. */
+const SAVE_HIGH_VALUES = "UPDATE nemcon_part_open SET versions = (SELECT json_group_object(name, seq) FROM sqlite_sequence)";
+const RESTORE_HIGH_VALUES =
   "UPDATE sqlite_sequence SET seq = coalesce((SELECT value FROM nemcon_part_open, json_each(versions) WHERE key = name), 0)";
 
 /**
@@ -30,13 +30,13 @@ const RESTORE_MARKS =
  */
 export function scriptOf(capture: PartCapture, request: string, earlier: Changes, needsKeys: boolean): PartScript {
   const flush = capture.indexes.length > 0 ? FLUSH_INDEXES : [];
-  const hasEarlier = earlier.rows.length + earlier.marks.size > 0;
+  const hasEarlier = earlier.rows.length + earlier.highValues.size > 0;
   return {
     first: [
       // A write comes first, so that even a deferred transaction waits by its busy timeout. The guards of an aborted branch
       // may still be in the file, and need not stop a transaction that never commits.
       "DELETE FROM nemcon_held",
-      `INSERT INTO nemcon_part_open (id, has_keys, start) SELECT 1, ${needsKeys ? "foreign_keys" : 1}, 'start:${request}:' || (${WRITE_COUNT}) || ':' || ${capture.marksSql} FROM pragma_foreign_keys`,
+      `INSERT INTO nemcon_part_open (id, has_keys, start) SELECT 1, ${needsKeys ? "foreign_keys" : 1}, 'start:${request}:' || (${WRITE_COUNT}) || ':' || ${capture.highValuesSql} FROM pragma_foreign_keys`,
       ...(hasEarlier ? [...replayEarlierRowsSql(capture, earlier), ...flush] : []),
       `UPDATE nemcon_part_open SET broken = -1, versions = ${capture.versionsSql}`,
     ],
@@ -46,7 +46,7 @@ export function scriptOf(capture: PartCapture, request: string, earlier: Changes
 }
 
 /** Gives a later call the rows of the earlier ones. Cascades can't be turned off, so the result is read out as well. */
-function replayEarlierRowsSql(capture: PartCapture, { rows, marks, signatures }: Changes): string[] {
+function replayEarlierRowsSql(capture: PartCapture, { rows, highValues, signatures }: Changes): string[] {
   const { schema, tables } = capture;
   const changed = tables.filter(({ id }) => signatures.has(id));
   // The rows already have what these triggers did. The rollback restores the dropped triggers.
@@ -74,10 +74,10 @@ function replayEarlierRowsSql(capture: PartCapture, { rows, marks, signatures }:
     ...updates.map((update) => `UPDATE OR IGNORE ${update}`),
     ...deletes,
     ...(rows.length - inserts.length > 1 ? updates.toReversed().map((update) => `UPDATE OR IGNORE ${update}`) : []),
-    ...(changed.some(({ autoincrement }) => autoincrement) ? [SAVE_MARKS, ...inserts, RESTORE_MARKS] : inserts),
-    ...[...marks].flatMap(([name, mark]) => [
+    ...(changed.some(({ autoincrement }) => autoincrement) ? [SAVE_HIGH_VALUES, ...inserts, RESTORE_HIGH_VALUES] : inserts),
+    ...[...highValues].flatMap(([name, highValue]) => [
       `INSERT INTO sqlite_sequence SELECT ${quoteText(name)}, 0 WHERE ${quoteText(name)} NOT IN (SELECT name FROM sqlite_sequence)`,
-      `UPDATE sqlite_sequence SET seq = ${mark} WHERE name = ${quoteText(name)} AND CAST(seq AS INTEGER) < ${mark}`,
+      `UPDATE sqlite_sequence SET seq = ${highValue} WHERE name = ${quoteText(name)} AND CAST(seq AS INTEGER) < ${highValue}`,
     ]),
     "PRAGMA defer_foreign_keys = OFF",
     ...triggers.map(({ sql }) => sql),

@@ -20,7 +20,7 @@ import type { Statement } from "../statements/statement.ts";
 import { callFunction } from "./call-function.ts";
 import type { WorkConnection } from "./connection.ts";
 import { EarlierRows } from "./earlier-rows.ts";
-import { Marks } from "./marks.ts";
+import { HighValues } from "./high-values.ts";
 import { nativeResultOf, revealsRowids, run } from "./run.ts";
 import { TouchedRows } from "./touched-rows.ts";
 
@@ -57,7 +57,7 @@ export interface Failed {
 
 /** What open branches other than the one given have taken. */
 export interface Others {
-  /** Their highest AUTOINCREMENT mark for the table of this name; -1 where there is none. */
+  /** Their highest AUTOINCREMENT high value for the table of this name; -1 where there is none. */
   reservedBy(self: TransactionId, table: string): bigint;
   /** The largest rowid that one of them inserts into the table; null where there is none. */
   highestInsert(self: TransactionId, table: string): bigint | null;
@@ -117,7 +117,7 @@ class Attempt {
   private readonly budget: ResultBudget;
   private readonly size: BranchSize;
   private readonly touched: TouchedRows;
-  private readonly marks: Marks;
+  private readonly highValues: HighValues;
   private readonly looked: Lock[] = [];
   private readonly analyses = new Set<Analysis>();
   private isForUpdate = false;
@@ -132,7 +132,7 @@ class Attempt {
     this.earlier = new EarlierRows(work, committed, before.changes);
     this.size = new BranchSize(this.earlier.index.bytes);
     this.touched = new TouchedRows(work, committed, this.earlier, this.size);
-    this.marks = new Marks(work, before.changes.marks, (table) => before.others.reservedBy(before.transaction, table));
+    this.highValues = new HighValues(work, before.changes.highValues, (table) => before.others.reservedBy(before.transaction, table));
     this.lastChanges = before.lastChanges;
     this.lastInsertRowid = before.lastInsertRowid;
     work.highestInsert = (table) => before.others.highestInsert(before.transaction, table);
@@ -149,7 +149,7 @@ class Attempt {
         locks,
         this.before.fits,
       );
-      const changes = { rows, signatures, marks: this.marks.collect() };
+      const changes = { rows, signatures, highValues: this.highValues.collect() };
       const { lastInsertRowid, lastChanges, isForUpdate } = this;
       return { ok: true, results, changes, fresh, locks, lastInsertRowid, lastChanges, brokenKey, isForUpdate };
     } catch (error) {
@@ -232,7 +232,7 @@ class Attempt {
   /** Makes the connection what the branch's own would be before this statement. */
   private restoreState({ verb, target }: Statement, analysis: Analysis): void {
     const { functions, mayIgnore, recursion } = analysis;
-    this.marks.reserve(analysis);
+    this.highValues.reserve(analysis);
     // Such an INSERT may leave the last rowid as it is.
     const mayKeepRowid = verb === "insert" && this.hasRowid(target) && (mayIgnore || recursion !== null);
     if (mayKeepRowid || functions.has("last_insert_rowid")) this.work.setLastInsertRowid(this.lastInsertRowid);
@@ -264,7 +264,7 @@ class Attempt {
       if (verb === "insert" && this.hasRowid(target) && result.rowsAffected > 0)
         this.lastInsertRowid = work.lastInsertRowid();
       this.touched.collect(replacesUnseen);
-      this.marks.noteInserts(capture);
+      this.highValues.noteInserts(capture);
       return result;
     } finally {
       const searches = [...triggers.searches, ...capture.searches];

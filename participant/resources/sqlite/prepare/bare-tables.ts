@@ -41,7 +41,7 @@ function bareDefinition(tokens: readonly Token[], name: string, table: string): 
   return `CREATE ${kind} ${quoteName(name)} ON ${quoteName(table)} ${sqlOf(unqualified)}`;
 }
 
-/** Each CHECK becomes one that always holds. AUTOINCREMENT goes too, since its marks are kept by the table's name. */
+/** Each CHECK becomes one that always holds. AUTOINCREMENT goes too, since its high values are kept by the table's name. */
 function withoutChecks(tokens: readonly Token[]): Token[] {
   const kept: Token[] = [];
   let resumeAt = 0;

@@ -196,7 +196,7 @@ class PlannedAttempt {
       changes: {
         rows: this.earlier?.replace(new Set(), rows) ?? rows,
         signatures: changes.rows.length === 0 ? signatures : new Map([...changes.signatures, ...signatures]),
-        marks: changes.marks,
+        highValues: changes.highValues,
       },
       locks,
       lastInsertRowid: this.lastInsertRowid,

@@ -16,7 +16,7 @@ import type { Write } from "./capture.ts";
 import type { WorkConnection } from "./connection.ts";
 import type { EarlierRows } from "./earlier-rows.ts";
 
-export interface CallEffect extends Omit<Changes, "marks"> {
+export interface CallEffect extends Omit<Changes, "highValues"> {
   /** The changes that this call has made or renewed. */
   readonly fresh: readonly RowChange[];
   readonly brokenKey: string | null;

@@ -56,7 +56,7 @@ export function adaptToSchema(made: Changes, schema: Schema, rows: Rows): Change
       return row.key.length === keyNames(step.table).length ? [moved(row, step, rows, defaults)] : [];
     });
     for (const [id, signature] of made.signatures) if (defaults.unknown.has(id)) signatures.set(id, signature);
-    return { signatures, rows: followed, marks: made.marks };
+    return { signatures, rows: followed, highValues: made.highValues };
   } finally {
     defaults.close();
   }

@@ -217,7 +217,7 @@ export class HeldKeys {
    */
   takeTables(changes: Changes, schema: Schema, guardsParents: (table: Table) => boolean): HeldKey | null {
     const ids = new Set([
-      ...Array.from(changes.marks.keys(), (name) => name.toLowerCase()),
+      ...Array.from(changes.highValues.keys(), (name) => name.toLowerCase()),
       ...changes.signatures.keys(),
     ]);
     let held: HeldKey | null = null;

@@ -18,7 +18,7 @@ export function tableOf(schema: Schema, change: RowChange): Table {
 
 /**
  * Writes what branches would change, on a connection that fires no triggers and checks no foreign keys. AUTOINCREMENT
- * marks end as the larger of what was there and what they say: an insert of an image may raise one where the user's
+ * high values end as the larger of what was there and what they say: an insert of an image may raise one where the user's
  * statement did not.
  *
  * @param branches their locks keep them apart, so that it does not matter whose rows are written first
@@ -34,7 +34,7 @@ export function writeImages(rows: Rows, schema: Schema, branches: readonly Chang
       if (update === null) moved.push(change);
       else inPlace.push(update);
     }
-    if (moved.length > 0 || changes.marks.size > 0) written += writeMoved(rows, schema, changes, moved);
+    if (moved.length > 0 || changes.highValues.size > 0) written += writeMoved(rows, schema, changes, moved);
   }
   for (const alike of grouped(inPlace)) rows.update(alike);
   return written + inPlace.length;
@@ -71,7 +71,7 @@ function isAlike(a: RowUpdate, b: RowUpdate): boolean {
 }
 
 function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonly RowChange[]): number {
-  const marks = rows.isBare ? [] : marksAfter(rows, schema, changes);
+  const highValues = rows.isBare ? [] : highValuesAfter(rows, schema, changes);
   const old = moved.filter((change) => change.before !== null);
   const updated = new Set<RowChange>();
   let written = old.length;
@@ -83,7 +83,7 @@ function writeMoved(rows: Rows, schema: Schema, changes: Changes, moved: readonl
   for (const [table, changes] of Map.groupBy(inserted, (change) => tableOf(schema, change)))
     rows.insertAll(table, changes);
   written += inserted.length;
-  for (const [name, mark] of marks) written += rows.setSequence(name, mark);
+  for (const [name, highValue] of highValues) written += rows.setSequence(name, highValue);
   return written;
 }
 
@@ -146,9 +146,9 @@ function fixedColumns(table: Table): ReadonlySet<number> | null {
   return fixed;
 }
 
-/** The AUTOINCREMENT marks that the changes leave, by name as written; null: the table has none. To be read before they are written. */
-function marksAfter(rows: Rows, schema: Schema, changes: Changes): [name: string, mark: bigint | null][] {
-  const names = new Set(changes.marks.keys());
+/** The AUTOINCREMENT high values that the changes leave, by name as written; null: the table has none. To be read before they are written. */
+function highValuesAfter(rows: Rows, schema: Schema, changes: Changes): [name: string, highValue: bigint | null][] {
+  const names = new Set(changes.highValues.keys());
   for (const change of changes.rows) {
     const table = tableOf(schema, change);
     if (table.autoincrement) names.add(table.name);
@@ -156,8 +156,8 @@ function marksAfter(rows: Rows, schema: Schema, changes: Changes): [name: string
   // A VACUUM removes sqlite_sequence once a migration has removed the last AUTOINCREMENT table.
   return Array.from(schema.hasSequences ? names : [], (name) => {
     const old = rows.sequence(name);
-    const mark = changes.marks.get(name) ?? old;
-    return [name, old !== null && mark !== null && old > mark ? old : mark];
+    const highValue = changes.highValues.get(name) ?? old;
+    return [name, old !== null && highValue !== null && old > highValue ? old : highValue];
   });
 }
 

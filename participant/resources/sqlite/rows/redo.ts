@@ -1,4 +1,4 @@
-/** What a branch would change, as bytes: final images, locks and high marks. The journal keeps them in the prepare record. */
+/** What a branch would change, as bytes: final images, locks and high values. The journal keeps them in the prepare record. */
 
 import { NemconError, newerFormatText } from "../../../../runtime/errors/index.ts";
 import { Reader, UnreadableBytes, Writer } from "../../../../runtime/packing/index.ts";
@@ -25,8 +25,8 @@ export interface Changes {
   /** Signatures of the tables that `rows` name: under another one their images mean something else (follow.ts). */
   readonly signatures: ReadonlyMap<string, string>;
   readonly rows: readonly RowChange[];
-  /** AUTOINCREMENT marks by table name; the larger of this and what is there holds. */
-  readonly marks: ReadonlyMap<string, bigint>;
+  /** AUTOINCREMENT high values by table name; the larger of this and what is there holds. */
+  readonly highValues: ReadonlyMap<string, bigint>;
 }
 
 /** What decides who waits for a branch that has voted (runtime/engine/locks/order.ts). */
@@ -47,7 +47,7 @@ export interface Redo extends Changes, VoteTurn {
   readonly rank: number;
 }
 
-export const noChanges: Changes = { signatures: new Map(), rows: [], marks: new Map() };
+export const noChanges: Changes = { signatures: new Map(), rows: [], highValues: new Map() };
 
 /** 8 has added flags, and 9 replaced rows and the flag `mayRenumber`. */
 const OLDEST_VERSION = 7;
@@ -157,8 +157,8 @@ export function packRedo(
     writeValues(out, row.key);
     writeImages(out, row);
   }
-  out.varint(changes.marks.size);
-  changes.marks.forEach(writeMark);
+  out.varint(changes.highValues.size);
+  changes.highValues.forEach(writeHighValue);
   out.varint(locks.length);
   for (const lock of locks) writeLock(lock);
   writeTableChanges(out, own);
@@ -179,8 +179,8 @@ function writeSignature(signature: string, table: string): void {
   out.text(table).usualText(signature);
 }
 
-function writeMark(mark: bigint, table: string): void {
-  out.text(table).int64(mark);
+function writeHighValue(highValue: bigint, table: string): void {
+  out.text(table).int64(highValue);
 }
 
 /** @throws UnreadableBytes; NemconError JOURNAL_FORMAT */
@@ -198,7 +198,7 @@ export function unpackRedo(bytes: Uint8Array): Redo {
     if (table === undefined) throw new UnreadableBytes("a row of redo without a table");
     return { table, key: readValues(from), ...readImages(from) };
   });
-  const marks = new Map(from.list(() => [from.text(), from.int64()] as const));
+  const highValues = new Map(from.list(() => [from.text(), from.int64()] as const));
   const listed = from.list((): Lock => {
     const mode = modeAt(from.byte());
     return { resource: from.text(), mode };
@@ -214,7 +214,7 @@ export function unpackRedo(bytes: Uint8Array): Redo {
     votedAtOnce,
     signatures,
     rows,
-    marks,
+    highValues,
     locks,
     own,
     rank,

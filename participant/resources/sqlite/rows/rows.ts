@@ -42,8 +42,8 @@ export const BARE_PREFIX = "nemcon_bare_";
 /** A view that a connection knows for just as long as triggers are hidden from it (prepare/hidden-triggers.ts). */
 export const HIDING_MARK = "nemcon_triggers_hidden";
 
-/** An AUTOINCREMENT mark as SQLite reads it. An application that sets one may have stored a real number or a text. */
-const MARK = "coalesce(CAST(seq AS INTEGER), 0)";
+/** An AUTOINCREMENT high value as SQLite reads it. An application that sets one may have stored a real number or a text. */
+const HIGH_VALUE = "coalesce(CAST(seq AS INTEGER), 0)";
 
 /** So many rows are written by one statement: that costs half as much as one by one. */
 const BATCHES = [8, 32, 64, 128] as const;
@@ -267,25 +267,25 @@ export class Rows {
     return (this.prepare("SELECT total_changes()").get()?.[0] ?? 0n) as bigint;
   }
 
-  /** High marks of AUTOINCREMENT tables, by name as written; empty where the file has none. */
+  /** High high values of AUTOINCREMENT tables, by name as written; empty where the file has none. */
   sequences({ hasSequences }: Schema): Map<string, bigint> {
     if (!hasSequences) return new Map();
-    const marks = this.prepare(`SELECT name, ${MARK} FROM main.sqlite_sequence`).all();
-    return new Map(marks.map(([name, seq]) => [String(name), seq as bigint]));
+    const highValues = this.prepare(`SELECT name, ${HIGH_VALUE} FROM main.sqlite_sequence`).all();
+    return new Map(highValues.map(([name, seq]) => [String(name), seq as bigint]));
   }
 
-  /** @returns null: the table has no mark yet */
+  /** @returns null: the table has no high value yet */
   sequence(name: string): bigint | null {
-    const [mark] = this.prepare(`SELECT ${MARK} FROM main.sqlite_sequence WHERE name = ?`).get(name) ?? [];
-    return (mark as bigint | undefined) ?? null;
+    const [highValue] = this.prepare(`SELECT ${HIGH_VALUE} FROM main.sqlite_sequence WHERE name = ?`).get(name) ?? [];
+    return (highValue as bigint | undefined) ?? null;
   }
 
-  /** @param mark null: no row, as before the table's first insert @returns how many rows that changed */
-  setSequence(name: string, mark: bigint | null): number {
-    if (mark === null) return this.write(this.prepare("DELETE FROM main.sqlite_sequence WHERE name = ?"), [name]);
+  /** @param highValue null: no row, as before the table's first insert @returns how many rows that changed */
+  setSequence(name: string, highValue: bigint | null): number {
+    if (highValue === null) return this.write(this.prepare("DELETE FROM main.sqlite_sequence WHERE name = ?"), [name]);
     return (
-      this.write(this.prepare("UPDATE main.sqlite_sequence SET seq = ? WHERE name = ?"), [mark, name]) ||
-      this.write(this.prepare("INSERT INTO main.sqlite_sequence(name, seq) VALUES (?, ?)"), [name, mark])
+      this.write(this.prepare("UPDATE main.sqlite_sequence SET seq = ? WHERE name = ?"), [highValue, name]) ||
+      this.write(this.prepare("INSERT INTO main.sqlite_sequence(name, seq) VALUES (?, ?)"), [name, highValue])
     );
   }
 }

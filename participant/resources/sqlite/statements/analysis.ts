@@ -26,10 +26,10 @@ export interface Analysis {
   /** Tables that may be written, by cascades and triggers too. */
   readonly written: ReadonlySet<string>;
   readonly isReadonly: boolean;
-  /** The AUTOINCREMENT tables whose marks may be read or moved, by name as written. */
+  /** The AUTOINCREMENT tables whose high values may be read or moved, by name as written. */
   readonly marked: readonly string[];
   /** Whether it or a trigger names `sqlite_sequence`. Then all AUTOINCREMENT tables are `marked`. */
-  readonly namesMarks: boolean;
+  readonly namesHighValues: boolean;
   /** Its own searches, and the whole tables of what is not understood. A trigger reports the rest when it fires. */
   readonly searches: readonly SearchPlan[];
   /** Whether an INSERT may leave a row out, or update another one instead, also within a trigger. */
@@ -141,8 +141,8 @@ export class Analyst {
     const own = (tables: Iterable<string> = []): Set<string> =>
       new Set([...tables].filter((id) => schema.tables.has(id)));
     const functions = new Set(programs.flatMap((program) => [...program.functions]));
-    const namesMarks = reachedNames(texts.flat(), schema).has("sqlite_sequence");
-    const numberedTables = [...(namesMarks ? schema.tables.keys() : written)].flatMap(
+    const namesHighValues = reachedNames(texts.flat(), schema).has("sqlite_sequence");
+    const numberedTables = [...(namesHighValues ? schema.tables.keys() : written)].flatMap(
       (id) => schema.tables.get(id) ?? [],
     );
     // Capture reports the keys that each INSERT tries. SQLite computes a rowid a second time, after that report.
@@ -159,7 +159,7 @@ export class Analyst {
       written: own(written),
       isReadonly: statement.verb === "select",
       marked: numberedTables.filter(({ autoincrement }) => autoincrement).map(({ name }) => name),
-      namesMarks,
+      namesHighValues,
       searches,
       mayIgnore,
       numbered: withRowids(sql, statement.tokens, schema),

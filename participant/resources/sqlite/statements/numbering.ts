@@ -58,7 +58,7 @@ function editsOf(statement: readonly Nested[], schema: Schema): Edit[] {
   return [insertAt(first[0]?.start ?? 0, "coalesce("), insertAt(endOf(first), `, ${next})`)];
 }
 
-/** AUTOINCREMENT has its marks. A trigger before the insert would see the rowid, where SQLite shows it -1. */
+/** AUTOINCREMENT has its high values. A trigger before the insert would see the rowid, where SQLite shows it -1. */
 function isNumberable({ rowid, autoincrement, triggers }: Table): boolean {
   return rowid !== null && !autoincrement && triggers.every(({ event, isAfter }) => isAfter || event !== "INSERT");
 }

@@ -113,7 +113,7 @@ export interface Schema {
   readonly tables: ReadonlyMap<string, Table>;
   /** Root page of a table or an index to the table's id. */
   readonly roots: ReadonlyMap<number, string>;
-  /** Whether the file has AUTOINCREMENT marks. */
+  /** Whether the file has AUTOINCREMENT high values. */
   readonly hasSequences: boolean;
   /** Virtual tables, and the tables in which they keep their data. None of them is among `tables`. */
   readonly virtualTables: ReadonlySet<string>;

@@ -3,7 +3,7 @@
 import { h, type ComponentChild } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { failureOf, request } from "./api.ts";
-import { Command } from "./parts.ts";
+import { Command } from "./components.ts";
 import type { Acted } from "./views.ts";
 
 export interface PlannedAct {

@@ -3,7 +3,7 @@
 import { h, type ComponentChild } from "preact";
 import { useEffect } from "preact/hooks";
 import { useAnswer, withQuery } from "./api.ts";
-import { answered, badge, notAsked, soft, Table, timeText, transactionLink } from "./parts.ts";
+import { answered, badge, notAsked, soft, Table, timeText, transactionLink } from "./components.ts";
 import type { ListedView, ListView } from "./views.ts";
 
 const STATES = ["active", "preparing", "in-doubt", "committing", "aborting", "committed", "aborted", "heuristic"];

@@ -17,7 +17,7 @@ import {
   Table,
   timeText,
   transactionLink,
-} from "./parts.ts";
+} from "./components.ts";
 import type { ClusterOverview, ConsumerView, ParkedView } from "./views.ts";
 
 type Query = Readonly<Record<string, string>>;

@@ -14,7 +14,7 @@ import {
   steps,
   Table,
   transactionLink,
-} from "./parts.ts";
+} from "./components.ts";
 import type { ClusterProblem, ClusterOverview, NodeView } from "./views.ts";
 
 const MOST_PROBLEMS = 20;

@@ -16,7 +16,7 @@ import {
   Table,
   timeText,
   transactionLink,
-} from "./parts.ts";
+} from "./components.ts";
 import type { BranchAtParticipant, TransactionView } from "./views.ts";
 
 export function TransactionPage({ id }: { readonly id: string }): ComponentChild {

@@ -1,4 +1,4 @@
-/** What the routes below /v1/cluster answer: the schemas for OpenAPI, and from them the types of server and page. */
+/** What the endpoints below /v1/cluster answer: the schemas for OpenAPI, and from them the types of server and page. */
 
 import { z } from "zod";
 

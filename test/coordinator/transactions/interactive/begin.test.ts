@@ -11,7 +11,7 @@ test("a transaction without options has no initiator, key or home, and is no ret
   const changes = stage.watch();
   const opened = stage.interactive.begin("2pc");
   expect(opened).toEqual({ id: expect.any(String), protocol: "2pc", idleMs: IDLE_MS, began: START_TIME });
-  expect(stage.sessions.get(opened.id)).toMatchObject({
+  expect(stage.openTransactions.get(opened.id)).toMatchObject({
     initiator: null,
     key: null,
     keyAt: null,
@@ -22,10 +22,10 @@ test("a transaction without options has no initiator, key or home, and is no ret
 
 test("the initiator and the key's home are kept as nodes, and the begin is remembered and traced", async () => {
   const stage = new Stage();
-  const session = stage.begin({ initiator: "a", key: KEY, keyAt: "b", client: "c7" });
-  expect(session).toMatchObject({ initiator: "a@1", keyAt: "b@1", key: KEY, client: "c7", caller: "ann" });
-  expect(await stage.status(session)).toMatchObject({ caller: "ann", key: "k" });
-  expect(stage.begunSpans).toEqual([{ id: session.id, protocol: "2pc" }]);
+  const open = stage.begin({ initiator: "a", key: KEY, keyAt: "b", client: "c7" });
+  expect(open).toMatchObject({ initiator: "a@1", keyAt: "b@1", key: KEY, client: "c7", caller: "ann" });
+  expect(await stage.status(open)).toMatchObject({ caller: "ann", key: "k" });
+  expect(stage.begunSpans).toEqual([{ id: open.id, protocol: "2pc" }]);
 });
 
 test.for<[BeginCall, string, string | undefined]>([
@@ -62,7 +62,7 @@ test.for<[string, (stage: Stage) => unknown, string]>([
 ])("nothing is opened if %s", ([, prepare, reason]) => {
   const stage = new Stage({ rateOf: (caller) => (caller === "ann" ? 0.1 : null) });
   prepare(stage);
-  expect([refusalOf(() => stage.begin())?.reason, stage.sessions.size]).toEqual([reason, 0]);
+  expect([refusalOf(() => stage.begin())?.reason, stage.openTransactions.size]).toEqual([reason, 0]);
 });
 
 const begin = (stage: Stage, invited?: string[]) =>
@@ -71,7 +71,7 @@ const begin = (stage: Stage, invited?: string[]) =>
 test("a transaction belongs to its sender, and has no tickets unless it asks for some", async () => {
   const stage = new Stage();
   expect(await begin(stage)).toMatchObject({ kind: "opened", tickets: null });
-  expect([...stage.sessions.all()]).toMatchObject([{ caller: "ann" }]);
+  expect([...stage.openTransactions.all()]).toMatchObject([{ caller: "ann" }]);
   expect(stage.messages).toEqual([]);
 });
 
@@ -92,10 +92,10 @@ test("a begin may ask for as many tickets as a transaction may have, and with mo
   const stage = new Stage();
   const most = Array<string>(limits.ticketsPerTransaction).fill("a");
   await expect(begin(stage, [...most, "a"])).rejects.toMatchObject({ reason: "TOO_MANY_OPERATIONS" });
-  expect(stage.sessions.size).toBe(0);
+  expect(stage.openTransactions.size).toBe(0);
   expect(await begin(stage, most)).toHaveProperty("tickets.length", most.length);
-  const [session] = stage.sessions.all();
-  await expect(stage.ticket(session!)).rejects.toMatchObject({ reason: "TOO_MANY_OPERATIONS" });
+  const [open] = stage.openTransactions.all();
+  await expect(stage.ticket(open!)).rejects.toMatchObject({ reason: "TOO_MANY_OPERATIONS" });
 });
 
 test("if one participant aborts, the begin brings that outcome in place of all tickets", async () => {

@@ -48,12 +48,12 @@ test("a stop answers a caller whose begin waits for its key", async () => {
 
 test("the question after a commit gets only the time that the commit has left over", async () => {
   const stage = new Stage();
-  const session = stage.begin({ key: KEY, keyAt: "a" });
-  await stage.work(session, UPDATE);
+  const open = stage.begin({ key: KEY, keyAt: "a" });
+  await stage.work(open, UPDATE);
   stage.a.votesNo("VOTED_NO");
   const service = new LocalTransactions(stage.coordinator, { scheduler: stage.timeline } as never);
   const caller = { identity: "ann", signal: null, leftMs: 5_000 };
-  const committing = service.commit(caller, { transaction: session.id, timeoutMs: 0, value: "" });
+  const committing = service.commit(caller, { transaction: open.id, timeoutMs: 0, value: "" });
   caller.leftMs = 1_000;
   expect(await stage.settled(committing)).toMatchObject({ reason: "VOTED_NO" });
   expect(stage.keyQuestions).toMatchObject([{ heading: KEY, timeoutMs: 1_000 }]);

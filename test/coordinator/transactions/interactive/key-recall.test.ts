@@ -1,7 +1,7 @@
 /** What participants are asked about a key, and what follows from their answers. */
 
 import { expect, test } from "vitest";
-import { AT_HOME } from "../../../../coordinator/transactions/sessions.ts";
+import { AT_HOME } from "../../../../coordinator/transactions/open-transactions.ts";
 import type { AbortReason } from "../../../../protocols/index.ts";
 import { packResults } from "../../../../runtime/values/index.ts";
 import type { ScriptedPeer } from "../../stage/peer.ts";
@@ -41,7 +41,7 @@ test.for([
   const stage = new Stage();
   void stage.coordinator.keyed.ask(KEY, ["a"], withinMs);
   expect(stage.keyQuestions).toMatchObject([{ to: "a@1", heading: KEY, timeoutMs }]);
-  expect([...stage.sessions.all()]).toMatchObject([{ caller: "ann" }]);
+  expect([...stage.openTransactions.all()]).toMatchObject([{ caller: "ann" }]);
 });
 
 test("the results of all participants are put together, whatever request has left them", async () => {

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { UNAPPLIED } from "../../../../coordinator/transactions/applied-answers.ts";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
-import { AT_HOME } from "../../../../coordinator/transactions/sessions.ts";
+import { AT_HOME } from "../../../../coordinator/transactions/open-transactions.ts";
 import { limits, packResults } from "../../../../runtime/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { aborted, COMMITTED, EARLIER_ID, KEY, resultOf, sender, stored, UPDATE, WAITING } from "../../stage/values.ts";
@@ -96,7 +96,7 @@ test("a lasting refusal of the key is left for the transaction's first call, and
 test("a begin whose home is refused leaves no transaction open", async () => {
   const stage = new Stage();
   await expect(begin(stage, { key: KEY, keyAt: "nobody" })).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
-  expect(stage.sessions.size).toBe(0);
+  expect(stage.openTransactions.size).toBe(0);
 });
 
 test("an abort while tickets are given yields to the earlier outcome", async () => {
@@ -113,19 +113,19 @@ test("an abort while tickets are given yields to the earlier outcome", async () 
 
 test("work that aborts asks only the key's home for the earlier outcome", async () => {
   const stage = afterCommit();
-  const session = stage.begin(AT_A);
-  expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "done" });
+  const open = stage.begin(AT_A);
+  expect(await stage.work(open, UPDATE)).toMatchObject({ kind: "done" });
   stage.c.losesBranch("CONSTRAINT");
-  expect(await stage.work(session, UPDATE, { participant: "c" })).toEqual(EARLIER);
+  expect(await stage.work(open, UPDATE, { participant: "c" })).toEqual(EARLIER);
   expect(stage.keyQuestions).toMatchObject([{ to: "a@1", heading: KEY, timeoutMs: 4_000 }]);
 });
 
 test("the holder of a ticket is told the abort, and never what an earlier transaction has returned", async () => {
   const stage = afterCommit();
-  const session = stage.begin(AT_A);
-  const ticket = await stage.joined(session);
+  const open = stage.begin(AT_A);
+  const ticket = await stage.joined(open);
   stage.a.losesBranch("CONSTRAINT");
-  expect(await stage.work(session, UPDATE, { ticket }, sender("bob"))).toMatchObject({ kind: "aborted" });
+  expect(await stage.work(open, UPDATE, { ticket }, sender("bob"))).toMatchObject({ kind: "aborted" });
 });
 
 test.for([
@@ -135,9 +135,9 @@ test.for([
 ] as const)("whether the outcome yields to an earlier one: %s", async ([, answer, yields]) => {
   const stage = afterCommit();
   if (answer.outcome === "aborted") stage.a.votesNo(answer.reason);
-  const session = stage.begin(AT_A);
-  await stage.work(session, UPDATE);
-  expect(await stage.commit(session)).toEqual(yields ? EARLIER : { kind: "own", transaction: session.id, answer });
+  const open = stage.begin(AT_A);
+  await stage.work(open, UPDATE);
+  expect(await stage.commit(open)).toEqual(yields ? EARLIER : { kind: "own", transaction: open.id, answer });
   const ended = await stage.work(stage.begin({ ...AT_A, initiator: "a" }), UPDATE, { last: true });
   expect(ended).toMatchObject(yields ? EARLIER : { kind: "ended", answer });
   expect(askedAt(stage)).toEqual(yields ? ["a@1", "a@1"] : []);
@@ -147,9 +147,9 @@ test("an abort stands if the key was not used, or if there is no key", async () 
   const stage = new Stage();
   stage.a.votesNo("VOTED_NO");
   for (const call of [AT_A, {}]) {
-    const session = stage.begin(call);
-    await stage.work(session, UPDATE);
-    expect(await stage.commit(session)).toMatchObject({ kind: "own", answer: aborted("VOTED_NO") });
+    const open = stage.begin(call);
+    await stage.work(open, UPDATE);
+    expect(await stage.commit(open)).toMatchObject({ kind: "own", answer: aborted("VOTED_NO") });
   }
   expect(askedAt(stage)).toEqual(["a@1"]);
 });
@@ -157,7 +157,7 @@ test("an abort stands if the key was not used, or if there is no key", async () 
 test("no abort is told while it is not known whether the key was used, and a defect is not hidden", async () => {
   const stage = new Stage();
   const [first, second] = [stage.begin(AT_A), stage.begin(AT_A)];
-  for (const session of [first, second]) await stage.work(session, UPDATE);
+  for (const open of [first, second]) await stage.work(open, UPDATE);
   await stage.takeDown("a@1");
   const answer = { ...aborted("KEY_IN_PROGRESS", null), detail: expect.stringContaining("a is down") };
   expect(await stage.commit(first)).toEqual({ kind: "key", transaction: first.id, answer, value: "" });
@@ -183,63 +183,63 @@ test.for<[string, BeginCall, string, string[]]>([
   ["nowhere if it is empty", AT_A, "", []],
 ])("the commit's value is stored %s", async ([, call, value, nodes]) => {
   const stage = new Stage();
-  const session = stage.begin(call);
-  for (const participant of ["a", "b"]) await stage.work(session, UPDATE, { participant });
-  expect(await stage.commit(session, { value })).toMatchObject({ answer: COMMITTED });
+  const open = stage.begin(call);
+  for (const participant of ["a", "b"]) await stage.work(open, UPDATE, { participant });
+  expect(await stage.commit(open, { value })).toMatchObject({ answer: COMMITTED });
   expect(stage.sent.slice(2)).toMatchObject(nodes.map((to) => ({ to, heading: { kind: "value", value } })));
 });
 
 test("a value above the limit is refused, and the transaction can still commit with one at the limit", async () => {
   const stage = new Stage();
-  const session = stage.begin(AT_A);
+  const open = stage.begin(AT_A);
   const value = "1".repeat(limits.keyValueLength);
-  await expect(stage.commit(session, { value: `${value}1` })).rejects.toMatchObject({ reason: "MESSAGE_TOO_LARGE" });
-  expect(await stage.commit(session, { value })).toMatchObject({ answer: COMMITTED });
+  await expect(stage.commit(open, { value: `${value}1` })).rejects.toMatchObject({ reason: "MESSAGE_TOO_LARGE" });
+  expect(await stage.commit(open, { value })).toMatchObject({ answer: COMMITTED });
 });
 
 test("a transaction aborts once if its value can't be stored", async () => {
   const stage = new Stage();
-  const session = stage.begin(AT_A);
-  for (const participant of ["a", "b"]) await stage.work(session, UPDATE, { participant });
+  const open = stage.begin(AT_A);
+  for (const participant of ["a", "b"]) await stage.work(open, UPDATE, { participant });
   stage.a.failsWork("TIMEOUT");
   const answer = { outcome: "aborted", detail: expect.stringMatching(/could not be stored.*a@1: why/) };
-  expect(await stage.commit(session, { value: "42" })).toMatchObject({ answer });
+  expect(await stage.commit(open, { value: "42" })).toMatchObject({ answer });
   expect(stage.prepares).toEqual([]);
-  expect(stage.endedSpans.filter(({ id }) => id === session.id)).toHaveLength(1);
+  expect(stage.endedSpans.filter(({ id }) => id === open.id)).toHaveLength(1);
 });
 
 test("a defect while the value is stored fails the commit", async () => {
   const stage = new Stage();
-  const session = stage.begin(AT_B);
+  const open = stage.begin(AT_B);
   stage.defect = new TypeError("defect");
-  await expect(stage.commit(session, { value: "42" })).rejects.toThrow(TypeError);
+  await expect(stage.commit(open, { value: "42" })).rejects.toThrow(TypeError);
   expect(stage.prepares).toEqual([]);
 });
 
 test("a commit with a value does not abort a transaction whose last work is in flight", async () => {
   const stage = new Stage();
-  const session = stage.begin({ ...AT_B, initiator: "a" }, "3pc");
+  const open = stage.begin({ ...AT_B, initiator: "a" }, "3pc");
   stage.a.neverWorks();
-  await stage.work(session, UPDATE, { last: true });
-  await expect(stage.commit(session, { value: "42" })).rejects.toMatchObject({ reason: "LAST_WORK_MISSING" });
+  await stage.work(open, UPDATE, { last: true });
+  await expect(stage.commit(open, { value: "42" })).rejects.toMatchObject({ reason: "LAST_WORK_MISSING" });
   expect(stage.aborts).toEqual([]);
 });
 
 test("a repeated commit with a value asks for the outcome", async () => {
   const stage = new Stage();
-  const session = stage.begin(AT_B);
-  await stage.commit(session, { value: "42" });
-  expect(await stage.commit(session, { value: "42" })).toMatchObject({ answer: COMMITTED });
+  const open = stage.begin(AT_B);
+  await stage.commit(open, { value: "42" });
+  expect(await stage.commit(open, { value: "42" })).toMatchObject({ answer: COMMITTED });
   expect([stage.sent.length, stage.prepares.length]).toEqual([1, 1]);
 });
 
 test("the key travels with its home's work until some has succeeded, and with no other", async () => {
   const stage = new Stage();
-  const session = stage.begin(AT_A);
+  const open = stage.begin(AT_A);
   for (const fails of [true, false, true, false]) {
     if (fails) stage.a.failsWork("CONSTRAINT");
     else stage.a.works();
-    await stage.work(session, UPDATE).catch(() => undefined);
+    await stage.work(open, UPDATE).catch(() => undefined);
   }
   await stage.work(stage.begin(AT_B), UPDATE);
   expect(stage.sent.map(({ heading }) => heading.kind)).toEqual(["key", "key", "none", "none", "none"]);
@@ -248,8 +248,8 @@ test("the key travels with its home's work until some has succeeded, and with no
 
 test("last work that opens a branch carries the key", async () => {
   const stage = new Stage();
-  const session = stage.begin({ ...AT_A, initiator: "a" });
-  await stage.work(session, UPDATE, { last: true });
+  const open = stage.begin({ ...AT_A, initiator: "a" });
+  await stage.work(open, UPDATE, { last: true });
   await stage.work(stage.begin(AT_A), UPDATE);
   const body = stage.sent[0]?.body as { work: Uint8Array };
   expect(stage.prepares[0]).toHaveProperty("body.work", body.work);

@@ -69,36 +69,36 @@ test("a statement waits no longer once the transaction has ended", async () => {
 
 async function behindBob() {
   const stage = new Stage();
-  const session = stage.begin();
-  await stage.work(session, sql(begin, { native: "query" }), { ticket: await stage.joined(session) }, sender("bob"));
-  return { stage, session };
+  const open = stage.begin();
+  await stage.work(open, sql(begin, { native: "query" }), { ticket: await stage.joined(open) }, sender("bob"));
+  return { stage, open };
 }
 
 test("only native statements in the same branch wait, and one whose turn does not come aborts", async () => {
-  const { stage, session } = await behindBob();
+  const { stage, open } = await behindBob();
   const native = sql("SELECT", { native: "query" });
-  expect(await stage.work(session, sql("SELECT"))).toMatchObject({ kind: "done" });
-  expect(await stage.work(session, native, { participant: "b" })).toMatchObject({ kind: "done" });
-  const waiting = stage.work(session, native);
+  expect(await stage.work(open, sql("SELECT"))).toMatchObject({ kind: "done" });
+  expect(await stage.work(open, native, { participant: "b" })).toMatchObject({ kind: "done" });
+  const waiting = stage.work(open, native);
   vi.advanceTimersByTime(3_000);
   expect(await waiting).toEqual({ kind: "aborted", reason: "STATEMENT_REFUSED", detail: `a: ${STUCK_TURN}` });
   expect(stage.aborts).toMatchObject([{ reason: "STATEMENT_REFUSED" }]);
 });
 
 test("a statement that waits for its turn is told why the transaction has aborted meanwhile", async () => {
-  const { stage, session } = await behindBob();
-  const waiting = stage.work(session, sql("SELECT", { native: "query" }));
-  stage.interactive.abort(session.id, () => undefined);
+  const { stage, open } = await behindBob();
+  const waiting = stage.work(open, sql("SELECT", { native: "query" }));
+  stage.interactive.abort(open.id, () => undefined);
   vi.advanceTimersByTime(100);
   expect(await waiting).toMatchObject({ reason: "CANCELLED" });
 });
 
 test("a local transaction that begins with its first statement ends when its holder leaves, and so do its settings", async () => {
   const stage = new Stage();
-  const session = stage.begin();
-  const ticket = await stage.joined(session);
-  await stage.work(session, sql(`${BEGINS_LOCAL} SET LOCAL ROLE bob`, { native: "query" }), { ticket }, sender("bob"));
-  const waiting = stage.startWork(session, sql("SELECT", { native: "query" }));
+  const open = stage.begin();
+  const ticket = await stage.joined(open);
+  await stage.work(open, sql(`${BEGINS_LOCAL} SET LOCAL ROLE bob`, { native: "query" }), { ticket }, sender("bob"));
+  const waiting = stage.startWork(open, sql("SELECT", { native: "query" }));
   expect(await stage.settled(waiting)).toBe(WAITING);
   await stage.calls.parties.leave(sender("bob"), { ticket, failed: "" });
   expect(await stage.settled(waiting)).toMatchObject({ kind: "done" });

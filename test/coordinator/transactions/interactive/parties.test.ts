@@ -26,36 +26,36 @@ test.for<[string, Sender, boolean]>([
 
 test("a holder works under its own name, and can't commit", async () => {
   const stage = new Stage();
-  const session = stage.begin({ initiator: "a" });
-  const ticket = await stage.ticket(session);
-  expect(stage.calls.parties.join(BOB, ticket)).toEqual({ transaction: session.id, participant: "a" });
-  expect(await stage.work(session, UPDATE, { ticket }, BOB)).toEqual({ kind: "done", result: RESULT });
-  await stage.work(session, ticketOperation(), { ticket, participant: "b" }, BOB);
+  const open = stage.begin({ initiator: "a" });
+  const ticket = await stage.ticket(open);
+  expect(stage.calls.parties.join(BOB, ticket)).toEqual({ transaction: open.id, participant: "a" });
+  expect(await stage.work(open, UPDATE, { ticket }, BOB)).toEqual({ kind: "done", result: RESULT });
+  await stage.work(open, ticketOperation(), { ticket, participant: "b" }, BOB);
   expect(stage.sent.map(({ caller }) => caller)).toEqual(["ann", "bob", "bob"]);
-  await expect(stage.commit(session, {}, BOB)).rejects.toMatchObject(REFUSED);
-  await expect(stage.work(session, UPDATE, { ticket, last: true }, BOB)).rejects.toThrow("can begin its commit");
+  await expect(stage.commit(open, {}, BOB)).rejects.toMatchObject(REFUSED);
+  await expect(stage.work(open, UPDATE, { ticket, last: true }, BOB)).rejects.toThrow("can begin its commit");
 });
 
 test("only the caller who has joined with a ticket works or leaves with it, and only the owner returns one", async () => {
   const stage = new Stage();
-  const session = stage.begin();
-  const ticket = await stage.joined(session);
-  await expect(stage.work(session, UPDATE, { ticket }, EVE)).rejects.toMatchObject(REFUSED);
+  const open = stage.begin();
+  const ticket = await stage.joined(open);
+  await expect(stage.work(open, UPDATE, { ticket }, EVE)).rejects.toMatchObject(REFUSED);
   await expect(stage.calls.parties.leave(EVE, { ticket, failed: "" })).rejects.toMatchObject(REFUSED);
-  const unused = { ticket: await stage.ticket(session), failed: "", unused: true };
+  const unused = { ticket: await stage.ticket(open), failed: "", unused: true };
   await expect(stage.calls.parties.leave(BOB, unused)).rejects.toMatchObject(REFUSED);
 });
 
 test("a ticket takes work only between its join and its leave, and only in its own transaction", async () => {
   const stage = new Stage();
-  const [session, other] = [stage.begin(), stage.begin()];
-  const ticket = await stage.ticket(session);
-  await expect(stage.work(session, UPDATE, { ticket }, BOB)).rejects.toThrow("has not joined");
+  const [open, other] = [stage.begin(), stage.begin()];
+  const ticket = await stage.ticket(open);
+  await expect(stage.work(open, UPDATE, { ticket }, BOB)).rejects.toThrow("has not joined");
   await expect(stage.calls.parties.leave(BOB, { ticket, failed: "" })).rejects.toThrow("Nobody has joined");
   stage.calls.parties.join(BOB, ticket);
   await expect(stage.work(other, UPDATE, { ticket }, BOB)).rejects.toThrow(`not for ${other.id}`);
   await stage.calls.parties.leave(BOB, { ticket, failed: "" });
-  await expect(stage.work(session, UPDATE, { ticket }, BOB)).rejects.toThrow("has left");
+  await expect(stage.work(open, UPDATE, { ticket }, BOB)).rejects.toThrow("has left");
 });
 
 test("nobody joins with a ticket that was not given, or whose transaction is not open", () => {
@@ -89,54 +89,54 @@ test.for([
 
 test("a holder can't leave a transaction that has committed", async () => {
   const stage = new Stage();
-  const session = stage.begin();
-  await stage.commit(session);
-  const leaving = stage.calls.parties.leave(BOB, { ticket: newTicket(session.id), failed: "" });
+  const open = stage.begin();
+  await stage.commit(open);
+  const leaving = stage.calls.parties.leave(BOB, { ticket: newTicket(open.id), failed: "" });
   await expect(stage.settled(leaving)).rejects.toMatchObject({ reason: "TICKET_REFUSED" });
 });
 
 test("any request of a holder after the abort is told the abort", async () => {
   const stage = new Stage();
-  const session = stage.begin();
-  const ticket = await stage.joined(session);
-  await stage.abort(session);
+  const open = stage.begin();
+  const ticket = await stage.joined(open);
+  await stage.abort(open);
   for (const operation of [UPDATE, sql("SELECT", { native: "query" }), ticketOperation()])
     for (const last of operation === UPDATE ? [false, true] : [false])
-      expect(await stage.work(session, operation, { ticket, last }, BOB)).toMatchObject({ kind: "aborted" });
+      expect(await stage.work(open, operation, { ticket, last }, BOB)).toMatchObject({ kind: "aborted" });
 });
 
 test("a ticket is asked for in a call of its own, which is not the last work", async () => {
   const stage = new Stage();
-  const session = stage.begin({ initiator: "a" });
+  const open = stage.begin({ initiator: "a" });
   for (const more of [{ last: true }, { operations: [UPDATE, ticketOperation()] }])
-    await expect(stage.work(session, ticketOperation(), more)).rejects.toThrow("a call of its own");
+    await expect(stage.work(open, ticketOperation(), more)).rejects.toThrow("a call of its own");
   for (const operations of [[UPDATE, UPDATE], []])
-    expect(await stage.work(session, UPDATE, { operations })).toMatchObject({ kind: "done" });
+    expect(await stage.work(open, UPDATE, { operations })).toMatchObject({ kind: "done" });
 });
 
 /** A transaction in whose branch at `a` bob has changed the role. */
 async function withRole(stage: Stage, more: Parameters<typeof sql>[1] = {}) {
-  const session = stage.begin({ initiator: "a" });
-  const ticket = await stage.joined(session);
-  await stage.work(session, sql("SET LOCAL ROLE bob", more), { ticket }, BOB);
+  const open = stage.begin({ initiator: "a" });
+  const ticket = await stage.joined(open);
+  await stage.work(open, sql("SET LOCAL ROLE bob", more), { ticket }, BOB);
   await stage.settled(stage.calls.parties.leave(BOB, { ticket, failed: "" }));
-  return session;
+  return open;
 }
 
 test.for([false, true])("work under a holder's setting aborts, in that branch only; last: %s", async (last) => {
   const stage = new Stage();
-  const session = await withRole(stage);
-  expect(await stage.work(session, UPDATE, { participant: "b" })).toMatchObject({ kind: "done" });
-  expect(await stage.work(session, UPDATE, { last })).toMatchObject({ kind: "aborted", reason: "STATEMENT_REFUSED" });
+  const open = await withRole(stage);
+  expect(await stage.work(open, UPDATE, { participant: "b" })).toMatchObject({ kind: "done" });
+  expect(await stage.work(open, UPDATE, { last })).toMatchObject({ kind: "aborted", reason: "STATEMENT_REFUSED" });
   expect(stage.aborts).toMatchObject([{ reason: "STATEMENT_REFUSED", detail: expect.stringMatching(/^a: /) }]);
   expect(stage.prepares).toEqual([]);
 });
 
 test("work that loses its branch is told that reason, and is not judged", async () => {
   const stage = new Stage();
-  const session = await withRole(stage);
+  const open = await withRole(stage);
   stage.a.losesBranch("CONFLICT");
-  expect(await stage.work(session, UPDATE)).toMatchObject({ kind: "aborted", reason: "CONFLICT" });
+  expect(await stage.work(open, UPDATE)).toMatchObject({ kind: "aborted", reason: "CONFLICT" });
 });
 
 test.for([
@@ -158,13 +158,13 @@ test.for([
   ["only a message", [MESSAGE], "done"],
 ] as const)("the caller's rollback over a holder that has sent %s", async ([, operations, kind]) => {
   const stage = new Stage();
-  const session = stage.begin();
-  const ticket = await stage.joined(session);
-  await stage.work(session, sql("SAVEPOINT s"));
-  await stage.work(session, UPDATE, { ticket, operations }, BOB);
+  const open = stage.begin();
+  const ticket = await stage.joined(open);
+  await stage.work(open, sql("SAVEPOINT s"));
+  await stage.work(open, UPDATE, { ticket, operations }, BOB);
   // The holder's work in another branch does not make this one forgotten.
-  await stage.work(session, UPDATE, { ticket, participant: "b" }, BOB);
-  expect(await stage.work(session, sql("ROLLBACK TO s"))).toMatchObject({ kind });
+  await stage.work(open, UPDATE, { ticket, participant: "b" }, BOB);
+  expect(await stage.work(open, sql("ROLLBACK TO s"))).toMatchObject({ kind });
 });
 
 test("statements are not judged in a branch in which only the caller has worked", async () => {

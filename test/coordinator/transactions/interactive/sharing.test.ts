@@ -21,27 +21,27 @@ async function ask(
     failed = sharingRequest("why"),
   }: { call?: BeginCall; participant?: "a" | "b"; tickets?: number; reason?: AbortReason; failed?: string } = {},
 ) {
-  const session = stage.begin(call);
-  for (let given = 0; given < tickets; given += 1) await stage.ticket(session, participant);
+  const open = stage.begin(call);
+  for (let given = 0; given < tickets; given += 1) await stage.ticket(open, participant);
   stage[participant].losesBranch(reason);
-  await stage.work(session, ticketOperation(failed), { participant });
+  await stage.work(open, ticketOperation(failed), { participant });
   stage[participant].works();
   return stage.aborts.at(-1)?.reason;
 }
 
 async function sharedIn(stage: Stage, call: BeginCall) {
-  const session = stage.begin(call);
+  const open = stage.begin(call);
   const found = [];
-  for (const name of ["a", "b", "c"]) if (isSharedTicket(await stage.ticket(session, name))) found.push(name);
+  for (const name of ["a", "b", "c"]) if (isSharedTicket(await stage.ticket(open, name))) found.push(name);
   return found.join();
 }
 
 test("a shared ticket does not reach its participant, and needs a holder", async () => {
   const stage = new Stage();
   stage.a.joinsInSql();
-  const session = stage.begin({ shared: ["a"] });
-  expect([isSharedTicket(await stage.ticket(session)), stage.sent]).toEqual([true, []]);
-  expect(await stage.commit(session)).toMatchObject({ answer: { reason: "NOT_JOINED" } });
+  const open = stage.begin({ shared: ["a"] });
+  expect([isSharedTicket(await stage.ticket(open)), stage.sent]).toEqual([true, []]);
+  expect(await stage.commit(open)).toMatchObject({ answer: { reason: "NOT_JOINED" } });
 });
 
 test("requests add up over the attempts of one transaction, and reach no other", async () => {
@@ -76,9 +76,9 @@ test.for([
 
 test("only the latest requests are remembered", async () => {
   const stage = new Stage();
-  const session = stage.begin();
+  const open = stage.begin();
   const cause = { reason: "NOT_JOINED", detail: "", participant: "a@1" } as const;
   for (let began = 1; began <= 4_097; began += 1)
-    stage.interactive.tickets.sharing.request({ ...session, began }, cause, "a");
+    stage.interactive.tickets.sharing.request({ ...open, began }, cause, "a");
   expect([await sharedIn(stage, { since: 1 }), await sharedIn(stage, { since: 2 })]).toEqual(["", "a"]);
 });

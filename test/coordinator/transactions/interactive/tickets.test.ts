@@ -25,55 +25,55 @@ const releases = (stage: Stage) =>
 function setUp(joinsInSql = false) {
   const stage = new Stage();
   stage.a.joinsInSql(joinsInSql);
-  return { stage, session: stage.begin() };
+  return { stage, open: stage.begin() };
 }
 
 test("a ticket is the one value in the column `ticket`", async () => {
-  const { stage, session } = setUp();
-  const { result } = (await stage.work(session, ticketOperation())) as { result: Uint8Array };
-  const rows = [[expect.stringContaining(`${session.id}~`)]];
+  const { stage, open } = setUp();
+  const { result } = (await stage.work(open, ticketOperation())) as { result: Uint8Array };
+  const rows = [[expect.stringContaining(`${open.id}~`)]];
   expect(unpackResults(result)).toMatchObject([{ rowsAffected: 1, columns: ["ticket"], rows }]);
 });
 
 test("tickets are numbered at each participant, and one that nobody has joined with aborts the commit", async () => {
-  const { stage, session } = setUp();
-  for (const participant of ["b", "b", "a"]) await leave(stage, await stage.joined(session, "bob", participant));
-  await stage.ticket(session);
-  expect(await stage.commit(session)).toMatchObject(notJoined("a: Nobody joined with ticket 2."));
+  const { stage, open } = setUp();
+  for (const participant of ["b", "b", "a"]) await leave(stage, await stage.joined(open, "bob", participant));
+  await stage.ticket(open);
+  expect(await stage.commit(open)).toMatchObject(notJoined("a: Nobody joined with ticket 2."));
 });
 
 test("a ticket that can be joined in SQL is left to its participant's vote", async () => {
-  const { stage, session } = setUp(true);
-  await stage.ticket(session);
-  expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+  const { stage, open } = setUp(true);
+  await stage.ticket(open);
+  expect(await stage.commit(open)).toMatchObject({ answer: COMMITTED });
 });
 
 test.for([
   ["no result", []],
   ["no row", [{ rowsAffected: 0, columns: [], rows: [] }]],
 ] as const)("a participant that answers with %s takes no join in SQL", async ([, results]) => {
-  const { stage, session } = setUp();
+  const { stage, open } = setUp();
   stage.a.answersTickets(packResults(results));
-  await stage.ticket(session);
-  expect(await stage.commit(session)).toMatchObject(notJoined("Nobody joined"));
+  await stage.ticket(open);
+  expect(await stage.commit(open)).toMatchObject(notJoined("Nobody joined"));
 });
 
 test.for([false, true])("a holder that has not left aborts the commit; joins in SQL: %s", async (joinsInSql) => {
-  const { stage, session } = setUp(joinsInSql);
-  await stage.joined(session);
-  expect(await stage.commit(session)).toMatchObject(notJoined("ticket 1 has not left"));
+  const { stage, open } = setUp(joinsInSql);
+  await stage.joined(open);
+  expect(await stage.commit(open)).toMatchObject(notJoined("ticket 1 has not left"));
 });
 
 test("a ticket that its participant has refused is not waited for", async () => {
-  const { stage, session } = setUp();
+  const { stage, open } = setUp();
   stage.a.failsWork("STATEMENT_REFUSED");
-  await expect(stage.ticket(session)).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
-  expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+  await expect(stage.ticket(open)).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
+  expect(await stage.commit(open)).toMatchObject({ answer: COMMITTED });
 });
 
 test.for([false, true])("a second join aborts as a conflict; the first holder has left: %s", async (hasLeft) => {
-  const { stage, session } = setUp();
-  const ticket = await stage.joined(session);
+  const { stage, open } = setUp();
+  const ticket = await stage.joined(open);
   if (hasLeft) await leave(stage, ticket);
   expect(() => stage.calls.parties.join(BOB, ticket)).toThrow("joined before");
   await stage.pass();
@@ -83,10 +83,10 @@ test.for([false, true])("a second join aborts as a conflict; the first holder ha
 test("accidents abort three attempts as conflicts, and count for no other transaction", async () => {
   const stage = new Stage();
   const reasonAfter = async (failed: string, since = 0) => {
-    const session = stage.begin({ since });
-    await leave(stage, await stage.joined(session), { failed });
+    const open = stage.begin({ since });
+    await leave(stage, await stage.joined(open), { failed });
     await stage.pass();
-    return { began: session.began, ...stage.aborts.at(-1) };
+    return { began: open.began, ...stage.aborts.at(-1) };
   };
   const first = await reasonAfter(`${ACCIDENT} It died.`);
   const later = [];
@@ -117,8 +117,8 @@ test("a participant's report of a second join counts as an accident, and its oth
 });
 
 test("a join and a leave each start the idle timeout anew", async () => {
-  const { stage, session } = setUp();
-  const ticket = await stage.ticket(session);
+  const { stage, open } = setUp();
+  const ticket = await stage.ticket(open);
   await stage.pass(IDLE_MS - 1);
   stage.calls.parties.join(BOB, ticket);
   await stage.pass(IDLE_MS - 1);
@@ -134,60 +134,60 @@ test.for([
 ] as const)(
   "joins in SQL: %s, has worked: %s; two leaves release the ticket %i times",
   async ([inSql, works, count]) => {
-    const { stage, session } = setUp(inSql);
-    const ticket = await stage.joined(session);
-    if (works) await stage.work(session, sql("UPDATE"), { ticket }, BOB);
+    const { stage, open } = setUp(inSql);
+    const ticket = await stage.joined(open);
+    if (works) await stage.work(open, sql("UPDATE"), { ticket }, BOB);
     expect([await leave(stage, ticket), await leave(stage, ticket)]).toEqual([null, null]);
     const release = { to: "a@1", caller: "ann", operations: [{ hash: hashOfTicket(ticket) }] };
     expect(releases(stage)).toMatchObject(Array.from({ length: count }, () => release));
-    expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+    expect(await stage.commit(open)).toMatchObject({ answer: COMMITTED });
   },
 );
 
 test.for([false, true])("an unused ticket is returned, and released if it joins in SQL: %s", async (joinsInSql) => {
-  const { stage, session } = setUp(joinsInSql);
-  expect(await giveBack(stage, await stage.ticket(session))).toBeNull();
+  const { stage, open } = setUp(joinsInSql);
+  expect(await giveBack(stage, await stage.ticket(open))).toBeNull();
   expect(releases(stage)).toHaveLength(Number(joinsInSql));
-  expect(await stage.commit(session)).toMatchObject({ answer: COMMITTED });
+  expect(await stage.commit(open)).toMatchObject({ answer: COMMITTED });
 });
 
 test.for(["leaves", "returns"])("who %s a ticket is told if its release aborts", async (how) => {
-  const { stage, session } = setUp(true);
-  const ticket = await (how === "leaves" ? stage.joined(session) : stage.ticket(session));
-  if (how === "leaves") await stage.work(session, sql("UPDATE"), { ticket }, BOB);
+  const { stage, open } = setUp(true);
+  const ticket = await (how === "leaves" ? stage.joined(open) : stage.ticket(open));
+  if (how === "leaves") await stage.work(open, sql("UPDATE"), { ticket }, BOB);
   stage.a.losesBranch("BRANCH_LOST");
   expect(await (how === "leaves" ? leave : giveBack)(stage, ticket)).toMatchObject({ reason: "BRANCH_LOST" });
 });
 
 test.for([false, true])("a holder's failure aborts, whatever it says of `unused`: %s", async (unused) => {
-  const { stage, session } = setUp();
-  const ticket = await stage.joined(session);
+  const { stage, open } = setUp();
+  const ticket = await stage.joined(open);
   const cause = { reason: "NOT_JOINED", detail: "a: The call with its ticket failed: no stock" };
   expect(await leave(stage, ticket, { failed: "no stock", unused })).toEqual({ kind: "aborted", ...cause });
   expect(stage.aborts).toEqual([cause]);
 });
 
 test("a failure is stored without the ticket's secret, and with at most 600 characters", async () => {
-  const { stage, session } = setUp();
-  const ticket = await stage.ticket(session);
-  await stage.work(session, ticketOperation(`${ticket} ${"x".repeat(700)}`));
-  const failure = `${session.id}~… `.padEnd(600, "x");
+  const { stage, open } = setUp();
+  const ticket = await stage.ticket(open);
+  await stage.work(open, ticketOperation(`${ticket} ${"x".repeat(700)}`));
+  const failure = `${open.id}~… `.padEnd(600, "x");
   expect(stage.sent.at(-1)).toMatchObject({ to: "a@1", caller: "ann", operations: [{ act: "fail", failure }] });
   expect(stage.aborts).toMatchObject([{ detail: `a: The call with its ticket failed: ${failure}` }]);
 });
 
 test.for([true, false])("a failure names its participant's last ticket only if it was joined: %s", async (isJoined) => {
-  const { stage, session } = setUp();
-  await stage.joined(session);
-  const last = await (isJoined ? stage.joined(session) : stage.ticket(session));
-  await stage.joined(session, "bob", "b");
-  await stage.work(session, ticketOperation("500"));
+  const { stage, open } = setUp();
+  await stage.joined(open);
+  const last = await (isJoined ? stage.joined(open) : stage.ticket(open));
+  await stage.joined(open, "bob", "b");
+  await stage.work(open, ticketOperation("500"));
   expect(stage.sent.at(-1)?.operations).toMatchObject([{ act: "fail", hash: isJoined ? hashOfTicket(last) : "" }]);
 });
 
 test("a reported conflict aborts as one, without a question to the participant", async () => {
-  const { stage, session } = setUp();
-  expect(await stage.work(session, ticketOperation("CONFLICT 40001"))).toMatchObject({ reason: "CONFLICT" });
+  const { stage, open } = setUp();
+  expect(await stage.work(open, ticketOperation("CONFLICT 40001"))).toMatchObject({ reason: "CONFLICT" });
   expect([stage.sent, stage.aborts]).toMatchObject([
     [],
     [{ reason: "CONFLICT", detail: expect.stringMatching(/^a: /) }],
@@ -198,38 +198,38 @@ test.for([
   ["knows why, its reason counts", "losesBranch", "CONFLICT"],
   ["refuses the question, the transaction still aborts", "failsWork", "NOT_JOINED"],
 ] as const)("if the participant of a failed call %s", async ([, script, reason]) => {
-  const { stage, session } = setUp();
+  const { stage, open } = setUp();
   stage.a[script]("CONFLICT");
-  expect(await stage.work(session, ticketOperation("500"))).toMatchObject({ kind: "aborted", reason });
+  expect(await stage.work(open, ticketOperation("500"))).toMatchObject({ kind: "aborted", reason });
   expect(stage.aborts).toMatchObject([{ reason }]);
 });
 
 test("a transaction that has ended is not aborted again", async () => {
-  const { stage, session } = setUp();
-  await stage.commit(session);
-  await stage.interactive.tickets.fail(session, { participant: "a@1", giver: "ann" }, "CONFLICT");
+  const { stage, open } = setUp();
+  await stage.commit(open);
+  await stage.interactive.tickets.fail(open, { participant: "a@1", giver: "ann" }, "CONFLICT");
   expect(stage.aborts).toEqual([]);
 });
 
 test("no commit may begin once a call has failed, though its participant is still asked why", async () => {
-  const { stage, session } = setUp();
+  const { stage, open } = setUp();
   const { tickets } = stage.interactive;
-  expect(tickets.whyUnfinished(session)).toBeNull();
+  expect(tickets.whyUnfinished(open)).toBeNull();
   stage.a.neverWorks();
-  const failing = stage.startWork(session, ticketOperation("it answered 500."));
+  const failing = stage.startWork(open, ticketOperation("it answered 500."));
   const cause = { reason: "NOT_JOINED", detail: "a: The call with its ticket failed: it answered 500." };
-  expect(tickets.whyUnfinished(session)).toEqual({ ...cause, participant: "a@1" });
+  expect(tickets.whyUnfinished(open)).toEqual({ ...cause, participant: "a@1" });
   stage.a.works();
   await stage.catchUp();
   expect(await stage.settled(failing)).toEqual({ kind: "aborted", ...cause });
 });
 
 test("a ticket is either returned or joined", async () => {
-  const { stage, session } = setUp();
-  const [returned, joined] = [await stage.ticket(session, "b"), await stage.joined(session)];
+  const { stage, open } = setUp();
+  const [returned, joined] = [await stage.ticket(open, "b"), await stage.joined(open)];
   expect([await giveBack(stage, returned), await giveBack(stage, returned)]).toEqual([null, null]);
   expect(() => stage.calls.parties.join(BOB, returned)).toThrow("returned this ticket");
   await expect(leave(stage, returned, {}, sender(""))).rejects.toThrow("Nobody has joined");
   await expect(giveBack(stage, joined)).rejects.toThrow("can't be returned");
-  expect(await stage.commit(session)).toMatchObject(notJoined("has not left"));
+  expect(await stage.commit(open)).toMatchObject(notJoined("has not left"));
 });

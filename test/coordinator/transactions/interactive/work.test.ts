@@ -26,7 +26,7 @@ test("work goes to the service's node, and leaves the transaction open", async (
   const { id } = stage.begin();
   expect(await stage.settled(stage.interactive.execute(id, "a", WORK, 0))).toEqual({ kind: "done", result: RESULT });
   expect(stage.sent).toMatchObject([{ to: "a@1", caller: "ann", operations: [UPDATE], timeoutMs: VOTE_MS }]);
-  expect(stage.sessions.get(id)?.isEnding).toBe(false);
+  expect(stage.openTransactions.get(id)?.isEnding).toBe(false);
 });
 
 test("work for another coordinator's transaction is refused, even if its acceptors are known here", async () => {
@@ -37,8 +37,8 @@ test("work for another coordinator's transaction is refused, even if its accepto
 
 test("each work is checked with all branches so far", async () => {
   const stage = new Stage({ limits: { participants: 2 } });
-  const session = stage.begin();
-  const workAt = (participant: string) => stage.work(session, UPDATE, { participant });
+  const open = stage.begin();
+  const workAt = (participant: string) => stage.work(open, UPDATE, { participant });
   stage.coordinator.retireParticipant("c", "sold");
   await workAt("a");
   await expect(workAt("c")).rejects.toMatchObject({ reason: "PARTICIPANT_RETIRED" });
@@ -72,9 +72,9 @@ test("work in flight counts as load, with its size", async () => {
 
 test("a failed statement is thrown with its details, gives its permit back, and the transaction goes on", async () => {
   const stage = new Stage();
-  const session = stage.begin();
+  const open = stage.begin();
   stage.a.failsWork("CONSTRAINT");
-  await expect(stage.work(session, UPDATE)).rejects.toMatchObject({
+  await expect(stage.work(open, UPDATE)).rejects.toMatchObject({
     reason: "OPERATION_FAILED",
     message: "a@1: why",
     details: { abortReason: "CONSTRAINT", participant: "a@1" },
@@ -107,9 +107,9 @@ test.for([
 
 test("work for a transaction that has committed is refused", async () => {
   const stage = new Stage();
-  const session = stage.begin();
-  await stage.commit(session);
-  await expect(stage.work(session, UPDATE)).rejects.toThrow("no more work: it is committed");
+  const open = stage.begin();
+  await stage.commit(open);
+  await expect(stage.work(open, UPDATE)).rejects.toThrow("no more work: it is committed");
 });
 
 test("a caller that has stopped waiting gets no answer to its work or its commit", async () => {

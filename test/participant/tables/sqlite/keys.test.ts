@@ -92,9 +92,9 @@ const redo: fc.Arbitrary<Redo> = fc.record({
       after: image,
     }),
   ),
-  marks: fc
+  highValues: fc
     .dictionary(fc.string(), fc.bigInt({ min: 0n, max: 2n ** 63n - 1n }))
-    .map((marks) => new Map(Object.entries(marks))),
+    .map((highValues) => new Map(Object.entries(highValues))),
   locks: fc.array(fc.record({ resource: text, mode: fc.constantFrom(...modes) })),
   own: fc.array(
     fc.oneof(
@@ -117,7 +117,7 @@ test("redo comes back as it was packed", async () => {
       const back = unpackRedo(packRedo(given, given.locks, given, [], given.rank));
       expect(back.rank).toBe(given.rank);
       expect([...back.signatures]).toEqual([...given.signatures]);
-      expect([...back.marks]).toEqual([...given.marks]);
+      expect([...back.highValues]).toEqual([...given.highValues]);
       expect(back).toMatchObject({ locks: given.locks, began: given.began, votedAtOnce: given.votedAtOnce });
       expect(showResult(back.rows)).toBe(showResult(given.rows));
     }),
@@ -129,7 +129,7 @@ test("redo cut short, or of another version, is unreadable", () => {
     {
       signatures: new Map([["t", "s"]]),
       rows: [{ table: "t", key: [1n], before: null, after: ["x"] }],
-      marks: new Map([["t", 3n]]),
+      highValues: new Map([["t", 3n]]),
     },
     [{ resource: "r", mode: "own" }],
     { began: 5, votedAtOnce: true },

@@ -111,13 +111,13 @@ test.each([
   ["stays where a row's id lies above it", [change("counted", 9, null, [9])], {}, "5"],
   ["stays above the branch's own", [change("counted", 2, null, [2])], { counted: 2n }, "5"],
   ["rises without a row", [], { counted: 8n }, "8"],
-])("a mark %s", (_, changes, marks, found) => {
+])("a mark %s", (_, changes, highValues, found) => {
   const { rows, schema, changesOf, look } = openMemory(TABLES);
-  counted(rows, schema, () => writeImages(rows, schema, [changesOf(changes, marks)]));
+  counted(rows, schema, () => writeImages(rows, schema, [changesOf(changes, highValues)]));
   expect(look("SELECT seq FROM sqlite_sequence")).toBe(found);
 });
 
-test("a mark is left out where the file has no marks any more", () => {
+test("a high value is left out where the file has none any more", () => {
   const { rows, schema, changesOf } = openMemory("CREATE TABLE counted (id INTEGER PRIMARY KEY)");
   expect(writeImages(rows, schema, [changesOf([change("counted", 1, null, [1])], { counted: 1n })])).toBe(1);
 });

@@ -15,7 +15,7 @@ export interface Memory {
   readonly rows: Rows;
   /** The statements that have run since the script. */
   readonly ran: readonly string[];
-  readonly changesOf: (rows: readonly RowChange[], marks?: Readonly<Record<string, bigint>>) => Changes;
+  readonly changesOf: (rows: readonly RowChange[], highValues?: Readonly<Record<string, bigint>>) => Changes;
   readonly look: (query: string) => string;
 }
 
@@ -26,9 +26,9 @@ export function openMemory(script: string): Memory {
   db.exec(`PRAGMA foreign_keys = OFF; ${script}`);
   const schema = readSchema(db);
   ran.length = 0;
-  const changesOf = (rows: readonly RowChange[], marks: Readonly<Record<string, bigint>> = {}): Changes => ({
+  const changesOf = (rows: readonly RowChange[], highValues: Readonly<Record<string, bigint>> = {}): Changes => ({
     rows,
-    marks: new Map(Object.entries(marks)),
+    highValues: new Map(Object.entries(highValues)),
     signatures: new Map(rows.map(({ table }) => [table, schema.tables.get(table)?.signature ?? ""])),
   });
   const look = (query: string): string => db.prepare(query).raw().safeIntegers().all().join(" ");

@@ -4,13 +4,13 @@ import { describe, expect, test } from "vitest";
 import type { Message } from "../../../protocols/index.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { decodeFrame } from "../../../runtime/link/codec.ts";
-import { Outbox, type OutboxBounds } from "../../../runtime/link/outbox.ts";
+import { SendQueue, type SendQueueBounds } from "../../../runtime/link/send-queue.ts";
 
-const bounds: OutboxBounds = { inFlightBytes: 1_000_000, inFlightFrames: 1, queuedBytes: 200, urgentBytes: 400 };
+const bounds: SendQueueBounds = { inFlightBytes: 1_000_000, inFlightFrames: 1, queuedBytes: 200, urgentBytes: 400 };
 
-/** An outbox whose stream takes a frame when told to. */
-function open(changed: Partial<OutboxBounds> = {}): {
-  box: Outbox;
+/** An send queue whose stream takes a frame when told to. */
+function open(changed: Partial<SendQueueBounds> = {}): {
+  box: SendQueue;
   written: string[];
   take: () => void;
   overflows: () => number;
@@ -23,7 +23,7 @@ function open(changed: Partial<OutboxBounds> = {}): {
     written.push([...envelopes.map(({ body }) => body.kind), ...side.map(({ kind }) => kind)].join(" "));
     waiting.push(taken);
   };
-  const box = new Outbox({ write, overflow: () => void (count += 1) }, { ...bounds, ...changed });
+  const box = new SendQueue({ write, overflow: () => void (count += 1) }, { ...bounds, ...changed });
   return { box, written, take: () => waiting.shift()?.(), overflows: () => count };
 }
 
@@ -94,7 +94,7 @@ describe("past the bound", () => {
     expect(box.shed).toBe(1);
   });
 
-  test("of what must not be shed, the session ends", () => {
+  test("of what must not be shed, the connection ends", () => {
     const { box, overflows } = open();
     box.send([commit]);
     for (let turn = 0; overflows() === 0; turn += 1) {
@@ -104,7 +104,7 @@ describe("past the bound", () => {
   });
 });
 
-test("a closed outbox drops what waits and writes no more", () => {
+test("a closed send queue drops what waits and writes no more", () => {
   const { box, written, take } = open();
   box.send([work]);
   box.send([commit]);

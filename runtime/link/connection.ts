@@ -5,47 +5,47 @@ import { seenOf, type Envelope, type JournalPosition } from "../engine/index.ts"
 import { decodeFrame, type DecodedFrame } from "./codec.ts";
 import { refusal, type PeerIdentity, type HandshakeRefusal } from "./handshake.ts";
 import type { ControlMessage } from "./items.ts";
-import { Outbox, type OutboxBounds } from "./outbox.ts";
+import { SendQueue, type SendQueueBounds } from "./send-queue.ts";
 import type { Frame } from "./packet.ts";
 import { UnreadableBytes } from "../packing/index.ts";
 
-/** The connection under a session, at either end. */
+/** The connection under a connection, at either end. */
 export interface Wire {
   write(frame: Frame, taken: () => void): void;
   /** Ends the connection. The peer is told `why` if the connection can carry it. */
   end(why: HandshakeRefusal): void;
 }
 
-export interface PeerSessionOptions {
+export interface PeerConnectionOptions {
   readonly peer: PeerIdentity;
   readonly version: number;
-  readonly bounds: OutboxBounds;
+  readonly bounds: SendQueueBounds;
   /** Returns this node's last durable journal row. */
   readonly ownSequence: () => number;
   readonly heard: () => readonly JournalPosition[];
   readonly latestBegin: () => number;
   readonly onFrame: (frame: DecodedFrame, positions: readonly JournalPosition[]) => void;
-  /** Called once, when the session has ended for any reason. */
+  /** Called once, when the connection has ended for any reason. */
   readonly onEnd: (why: HandshakeRefusal) => void;
 }
 
-export class PeerSession {
+export class PeerConnection {
   readonly peer: PeerIdentity;
   readonly sinceMs: number = performance.now();
   private readonly wire: Wire;
-  private readonly options: PeerSessionOptions;
-  private readonly outbox: Outbox;
+  private readonly options: PeerConnectionOptions;
+  private readonly sendQueue: SendQueue;
   private ended = false;
   /** The journal row that the last frame named, this node's and the peer's: journals only grow. */
   private sentSequence = 0;
   private heardSequence = 0;
 
-  constructor(wire: Wire, options: PeerSessionOptions) {
+  constructor(wire: Wire, options: PeerConnectionOptions) {
     this.wire = wire;
     this.options = options;
     this.peer = options.peer;
     const { version, ownSequence, heard, latestBegin } = options;
-    this.outbox = new Outbox(
+    this.sendQueue = new SendQueue(
       {
         write: (rows, taken) => {
           const sequence = ownSequence();
@@ -60,35 +60,35 @@ export class PeerSession {
   }
 
   get queuedBytes(): number {
-    return this.outbox.queuedBytes;
+    return this.sendQueue.queuedBytes;
   }
 
   get over(): boolean {
     return this.ended;
   }
 
-  /** The number of messages dropped in this session. */
+  /** The number of messages dropped in this connection. */
   get shed(): number {
-    return this.outbox.shed;
+    return this.sendQueue.shed;
   }
 
   send(envelopes: readonly Envelope[]): void {
-    this.outbox.send(envelopes);
+    this.sendQueue.send(envelopes);
   }
 
-  /** Returns false if the message was dropped or the session has ended. */
+  /** Returns false if the message was dropped or the connection has ended. */
   sendControl(item: ControlMessage): boolean {
-    return this.outbox.sendControl(item);
+    return this.sendQueue.sendControl(item);
   }
 
-  /** Handles a frame. Frames that arrive after the session's end are dropped. */
+  /** Handles a frame. Frames that arrive after the connection's end are dropped. */
   receive(frame: Frame): void {
     if (this.ended) return;
     const decoded = this.decode(frame);
     if (decoded !== null) this.options.onFrame(decoded, this.positionsIn(frame));
   }
 
-  /** Ends the session from this side. */
+  /** Ends the connection from this side. */
   end(why: HandshakeRefusal): void {
     if (this.ended) return;
     this.lost(why);
@@ -99,7 +99,7 @@ export class PeerSession {
   lost(why: HandshakeRefusal): void {
     if (this.ended) return;
     this.ended = true;
-    this.outbox.close();
+    this.sendQueue.close();
     this.options.onEnd(why);
   }
 

@@ -2,8 +2,8 @@
 import { expect, test } from "vitest";
 import { encodeEnvelopes } from "../../../runtime/link/codec.ts";
 import { refusal } from "../../../runtime/link/handshake.ts";
-import { defaultOutboxBounds } from "../../../runtime/link/outbox.ts";
-import { PeerSession, type PeerSessionOptions } from "../../../runtime/link/session.ts";
+import { defaultSendQueueBounds } from "../../../runtime/link/send-queue.ts";
+import { PeerConnection, type PeerConnectionOptions } from "../../../runtime/link/connection.ts";
 
 const peer = {
   node: "C",
@@ -18,17 +18,17 @@ const peer = {
 const inquiry = { transaction: "C.0001.00000001", protocol: "2pc", body: { kind: "inquire" } } as const;
 const [rows = Buffer.alloc(0)] = encodeEnvelopes([inquiry]);
 
-function frameAt(sequence: number): Parameters<PeerSession["receive"]>[0] {
+function frameAt(sequence: number): Parameters<PeerConnection["receive"]>[0] {
   return { version: 1, rows, sequence, heard: [], latestBegin: 0 };
 }
 
-function open(options: Partial<PeerSessionOptions> = {}): PeerSession {
-  return new PeerSession(
+function open(options: Partial<PeerConnectionOptions> = {}): PeerConnection {
+  return new PeerConnection(
     { write: () => undefined, end: () => undefined },
     {
       peer,
       version: 1,
-      bounds: defaultOutboxBounds,
+      bounds: defaultSendQueueBounds,
       ownSequence: () => 0,
       heard: () => [],
       latestBegin: () => 0,
@@ -39,29 +39,29 @@ function open(options: Partial<PeerSessionOptions> = {}): PeerSession {
   );
 }
 
-test("a frame that comes after its session has ended is dropped: a newer one may be there", () => {
+test("a frame that comes after its connection has ended is dropped: a newer one may be there", () => {
   let frames = 0;
-  const session = open({ onFrame: () => void (frames += 1) });
-  session.receive(frameAt(1));
-  session.lost(refusal("LINK_BROKEN", "gone"));
-  session.receive(frameAt(1));
+  const connection = open({ onFrame: () => void (frames += 1) });
+  connection.receive(frameAt(1));
+  connection.lost(refusal("LINK_BROKEN", "gone"));
+  connection.receive(frameAt(1));
   expect(frames).toBe(1);
 });
 
-test("a session ends where the peer's journal goes back", () => {
+test("a connection ends where the peer's journal goes back", () => {
   const ends: string[] = [];
-  const session = open({ onEnd: ({ message }) => void ends.push(message) });
-  session.receive(frameAt(7));
-  session.receive(frameAt(7));
+  const connection = open({ onEnd: ({ message }) => void ends.push(message) });
+  connection.receive(frameAt(7));
+  connection.receive(frameAt(7));
   expect(ends).toEqual([]);
-  session.receive(frameAt(6));
+  connection.receive(frameAt(6));
   expect(ends).toEqual(["C's journal went back from row 7 to 6."]);
 });
 
 test("no frame is sent where this node's own journal goes back", () => {
   let sequence = 7;
-  const session = open({ ownSequence: () => sequence });
-  session.send([inquiry]);
+  const connection = open({ ownSequence: () => sequence });
+  connection.send([inquiry]);
   sequence = 6;
-  expect(() => session.send([inquiry])).toThrow("this journal went back from row 7 to 6");
+  expect(() => connection.send([inquiry])).toThrow("this journal went back from row 7 to 6");
 });

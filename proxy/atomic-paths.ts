@@ -4,7 +4,7 @@ import { posix } from "node:path";
 import { unescape } from "node:querystring";
 import { mayWrite } from "../runtime/values/index.ts";
 
-export class AtomicRoutes {
+export class AtomicPaths {
   private readonly prefixes: readonly string[];
   private readonly exceptions: readonly string[];
 

@@ -2,7 +2,7 @@
  * The messages that wait to be sent to one peer. While the connection accepts frames, they are sent directly. Otherwise
  * they wait in two queues with a size limit each. When the queue of messages that begin something is full, new ones are
  * dropped: no vote or decision depends on them, and the machines repeat them. Messages that finish transactions are
- * never dropped. When their queue is full, the session ends, as if the peer were down.
+ * never dropped. When their queue is full, the connection ends, as if the peer were down.
  *
  * Behind a slow connection, messages that finish transactions overtake those that begin one.
  */
@@ -12,17 +12,17 @@ import type { Envelope } from "../engine/index.ts";
 import { encodeEnvelopes, encodeControl } from "./codec.ts";
 import type { ControlMessage } from "./items.ts";
 
-export interface OutboxBounds {
+export interface SendQueueBounds {
   /** Handed to the connection but not sent yet. Above either limit, frames wait in the queues. */
   readonly inFlightBytes: number;
   readonly inFlightFrames: number;
   /** Limit for waiting messages that begin something: above it, new ones are dropped. */
   readonly queuedBytes: number;
-  /** Limit for waiting messages that finish something: above it, the session ends. */
+  /** Limit for waiting messages that finish something: above it, the connection ends. */
   readonly urgentBytes: number;
 }
 
-export const defaultOutboxBounds: OutboxBounds = {
+export const defaultSendQueueBounds: SendQueueBounds = {
   inFlightBytes: 1024 * 1024,
   inFlightFrames: 256,
   queuedBytes: 16 * 1024 * 1024,
@@ -73,10 +73,10 @@ const mayDrop: Readonly<Record<MessageKind, boolean>> = {
   "state-report": false,
 };
 
-export interface OutboxPorts {
+export interface SendQueuePorts {
   /** Hands a frame to the connection. `taken` is called when the network has accepted it. */
   write(rows: Buffer, taken: () => void): void;
-  /** Called when the queue of messages that finish transactions is full: the session must end. */
+  /** Called when the queue of messages that finish transactions is full: the connection must end. */
   overflow(): void;
 }
 
@@ -102,9 +102,9 @@ class FrameQueue {
   }
 }
 
-export class Outbox {
-  private readonly ports: OutboxPorts;
-  private readonly bounds: OutboxBounds;
+export class SendQueue {
+  private readonly ports: SendQueuePorts;
+  private readonly bounds: SendQueueBounds;
   private readonly urgent = new FrameQueue();
   private readonly ordinary = new FrameQueue();
   private readonly gathered: Envelope[] = [];
@@ -114,7 +114,7 @@ export class Outbox {
   /** The number of messages dropped so far. */
   shed = 0;
 
-  constructor(ports: OutboxPorts, bounds: OutboxBounds) {
+  constructor(ports: SendQueuePorts, bounds: SendQueueBounds) {
     this.ports = ports;
     this.bounds = bounds;
   }

@@ -11,7 +11,7 @@ const SCHEMA = `CREATE TABLE Sale (id INTEGER PRIMARY KEY AUTOINCREMENT, tag UNI
   CREATE TRIGGER sells AFTER INSERT ON plain WHEN new.n > 0 BEGIN INSERT INTO Sale VALUES (new.n, NULL); END`;
 const INSERT = "INSERT INTO Sale (tag) VALUES (NULL) RETURNING id";
 
-const marks = (bench: Bench): string => bench.rows("SELECT name, seq FROM sqlite_sequence ORDER BY name").join(" ");
+const highValues = (bench: Bench): string => bench.rows("SELECT name, seq FROM sqlite_sequence ORDER BY name").join(" ");
 
 test.each([
   ["an insert", ["INSERT INTO Sale VALUES (11, NULL)"], 11],
@@ -23,13 +23,13 @@ test.each([
   ["an id below the committed mark", ["INSERT INTO Sale VALUES (5, NULL)"], 10],
   ["an update of the id", ["UPDATE Sale SET id = 15 WHERE id = 10"], 10],
   ["an automatic id", [INSERT], 21],
-])("beside a higher mark that aborts, %s leaves the mark of plain SQLite", (_, calls, mark) => {
+])("beside a higher mark that aborts, %s leaves the mark of plain SQLite", (_, calls, highValue) => {
   const bench = openBench(SCHEMA);
   bench.work(id(1), 1, sql("INSERT INTO Sale VALUES (20, NULL)"));
   for (const [at, call] of calls.entries()) expect(voteOf(bench.work(id(2), at, sql(call)))).toBe("ok");
   bench.restart({ [id(2)]: redoOf(bench.prepare(id(2), null)) });
   bench.commit(id(2));
-  expect(marks(bench)).toBe(`Sale,${mark}`);
+  expect(highValues(bench)).toBe(`Sale,${highValue}`);
 });
 
 test.each([
@@ -45,7 +45,7 @@ test("a table's first mark comes with its first commit, and a lower mark that co
   bench.abort(id(3));
   bench.commit(id(2));
   bench.commit(id(1));
-  expect(marks(bench)).toBe("Sale,12 fresh,2");
+  expect(highValues(bench)).toBe("Sale,12 fresh,2");
 });
 
 test("a branch's next id follows its own mark, also after its row has gone", () => {
@@ -57,7 +57,7 @@ test("a branch's next id follows its own mark, also after its row has gone", () 
 test("a row that an update has moved into a table without a mark gives it none", () => {
   const bench = openBench(`${SCHEMA}; INSERT INTO fresh VALUES (1); DELETE FROM sqlite_sequence WHERE name = 'fresh'`);
   bench.run(id(1), sql("UPDATE fresh SET id = 7"));
-  expect(marks(bench)).toBe("Sale,10");
+  expect(highValues(bench)).toBe("Sale,10");
 });
 
 test.each([
@@ -75,7 +75,7 @@ test("a trigger may raise a mark, beside rows of sqlite_sequence that belong to 
   const bench = openBench(`${SCHEMA}; INSERT INTO sqlite_sequence VALUES ('dropped', 3);
     CREATE TRIGGER raises AFTER DELETE ON Sale BEGIN UPDATE sqlite_sequence SET seq = 50 WHERE name = 'Sale'; END`);
   bench.run(id(1), sql("DELETE FROM Sale"));
-  expect(marks(bench)).toBe("Sale,50 dropped,3");
+  expect(highValues(bench)).toBe("Sale,50 dropped,3");
 });
 
 test("a reader of the ids above its last one waits for a lower id, if it reads within a transaction", () => {
@@ -87,7 +87,7 @@ test("a reader of the ids above its last one waits for a lower id, if it reads w
 
 test("an automatic id passes the highest mark of the others, whichever branch has it", () => {
   const bench = openBench(SCHEMA);
-  for (const mark of [30, 20]) bench.work(id(mark), 1, sql(`INSERT INTO Sale VALUES (${mark}, NULL)`));
+  for (const highValue of [30, 20]) bench.work(id(highValue), 1, sql(`INSERT INTO Sale VALUES (${highValue}, NULL)`));
   expect(resultsOf(bench.work(id(40), 1, sql(INSERT)))[0]!.rows.join()).toBe("31");
 });
 
@@ -101,8 +101,8 @@ test.each([
   ["1000.5", 1001],
   ["'1000'", 1001],
   ["NULL", 11],
-])("a mark that the application has set to %s counts as SQLite counts it", (mark, next) => {
-  const bench = openBench(`${SCHEMA}; UPDATE sqlite_sequence SET seq = ${mark}`);
+])("a mark that the application has set to %s counts as SQLite counts it", (highValue, next) => {
+  const bench = openBench(`${SCHEMA}; UPDATE sqlite_sequence SET seq = ${highValue}`);
   bench.run(id(1), sql("INSERT INTO Sale VALUES (5, NULL)", "DELETE FROM Sale WHERE id = 5"));
   bench.run(id(2), sql("UPDATE Sale SET tag = 'other'"));
   expect(bench.run(id(3), sql(INSERT))[0]!.rows.join()).toBe(`${next}`);
@@ -119,5 +119,5 @@ test("the process stops if a mark would not cover an inserted id", () => {
 test("the id of the committed mark may be inserted again", () => {
   const bench = openBench(`${SCHEMA}; DELETE FROM Sale`);
   bench.run(id(1), sql("INSERT INTO Sale VALUES (10, NULL)"));
-  expect(marks(bench)).toBe("Sale,10");
+  expect(highValues(bench)).toBe("Sale,10");
 });

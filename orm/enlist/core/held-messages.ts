@@ -15,7 +15,7 @@ interface UnsentMessage {
 /** One call takes at most this many messages, and no further one after this many characters. */
 const CALL_LIMIT = { messages: 100, characters: 16_384 };
 
-export class ScopeOutbox {
+export class HeldMessages {
   private readonly messages: UnsentMessage[] = [];
 
   get isEmpty(): boolean {

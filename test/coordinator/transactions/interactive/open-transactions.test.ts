@@ -1,7 +1,7 @@
 /** The work of an open transaction on its way: order, tokens, resending and timeouts (protocols §0.3). */
 
 import { expect, test } from "vitest";
-import type { Session } from "../../../../coordinator/transactions/sessions.ts";
+import type { OpenTransaction } from "../../../../coordinator/transactions/open-transactions.ts";
 import { unlinked } from "../../../../protocols/index.ts";
 import { withHeading } from "../../../../runtime/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
@@ -15,20 +15,20 @@ function setUp() {
   const stage = new Stage();
   stage.a.neverWorks();
   stage.b.neverWorks();
-  const { sessions } = stage;
-  const session = stage.begin();
+  const { openTransactions } = stage;
+  const open = stage.begin();
   return {
     stage,
-    sessions,
-    session,
-    send: (to = "a@1", timeoutMs = 1_200, of: Session = session) => sessions.execute(of, to, WORK, timeoutMs),
-    answer: (item: number, token = TOKEN, from = "a@1", id = session.id) =>
+    openTransactions,
+    open,
+    send: (to = "a@1", timeoutMs = 1_200, of: OpenTransaction = open) => openTransactions.execute(of, to, WORK, timeoutMs),
+    answer: (item: number, token = TOKEN, from = "a@1", id = open.id) =>
       stage.deliver(from, id, { kind: "worked", token, item, result: RESULT }),
   };
 }
 
 test("a branch gets one item at a time, under the token of its first answer", () => {
-  const { stage, sessions, session, send, answer } = setUp();
+  const { stage, openTransactions, open, send, answer } = setUp();
   void send();
   void send();
   expect(stage.sent).toHaveLength(1);
@@ -38,7 +38,7 @@ test("a branch gets one item at a time, under the token of its first answer", ()
     { item: 1, token: null },
     { item: 2, token: TOKEN },
   ]);
-  expect(sessions.plans(session)).toEqual([{ participant: "a@1", token: TOKEN, workCount: 2, work: null }]);
+  expect(openTransactions.plans(open)).toEqual([{ participant: "a@1", token: TOKEN, workCount: 2, work: null }]);
 });
 
 test("an answer counts only from the branch that was asked, for the item that waits, and with the same token", async () => {
@@ -58,12 +58,12 @@ test("an answer counts only from the branch that was asked, for the item that wa
 });
 
 test("a participant that has lost the branch aborts the transaction without its token", async () => {
-  const { stage, session, send, answer } = setUp();
+  const { stage, open, send, answer } = setUp();
   void send();
   const second = send();
   answer(1);
   const cause = { reason: "BRANCH_LOST", detail: "why" } as const;
-  stage.deliver("a@1", session.id, { kind: "work-failed", token: null, item: 2, usable: false, ...cause });
+  stage.deliver("a@1", open.id, { kind: "work-failed", token: null, item: 2, usable: false, ...cause });
   expect(await stage.settled(second)).toMatchObject({ kind: "aborted", detail: "a@1: why" });
   expect(stage.aborts).toEqual([cause]);
 });
@@ -104,11 +104,11 @@ test.for([
   [0, "IDLE_TIMEOUT"],
 ] as const)("work that no server sees is ended by its deadline, if it has one: %i ms", async ([openMs, reason]) => {
   const stage = new Stage();
-  const session = stage.begin({ openMs });
+  const open = stage.begin({ openMs });
   stage.a.neverWorks();
-  void stage.sessions.execute(session, "a@1", WORK, 1_200);
-  stage.deliver("a@1", session.id, { kind: "worked", token: TOKEN, item: 1, result: RESULT });
-  stage.sessions.keepAlive(session);
+  void stage.openTransactions.execute(open, "a@1", WORK, 1_200);
+  stage.deliver("a@1", open.id, { kind: "worked", token: TOKEN, item: 1, result: RESULT });
+  stage.openTransactions.keepAlive(open);
   const copies = () => stage.messages.filter(({ body }) => body.kind === "work" && body.work.length === 0).length;
   await stage.pass(4 * IDLE_MS);
   const sentByEnd = copies();
@@ -127,7 +127,7 @@ test("a transaction aborts when it has been open for as long as its client allow
 });
 
 test("a link that comes or goes concerns only transactions that wait for that participant", async () => {
-  const { stage, sessions, session, send, answer } = setUp();
+  const { stage, openTransactions, open, send, answer } = setUp();
   void send();
   answer(1);
   const [waiting, elsewhere] = [stage.begin(), stage.begin()];
@@ -137,7 +137,7 @@ test("a link that comes or goes concerns only transactions that wait for that pa
   expect(stage.sent.slice(3)).toMatchObject([{ to: "a@1", transaction: waiting.id }]);
   await stage.takeDown("a@1");
   expect(stage.aborts).toEqual([{ reason: "PARTICIPANT_UNREACHABLE", detail: unlinked(["a@1"]).detail }]);
-  expect([...sessions.all()]).toEqual([session, elsewhere]);
+  expect([...openTransactions.all()]).toEqual([open, elsewhere]);
 });
 
 test.for([
@@ -145,20 +145,20 @@ test.for([
   ["bank", "no link to bank", "no link to bank"],
   [null, "it broke", "it broke"],
 ] as const)("calls that wait are told the cause, which names %s once: %s", async ([participant, detail, told]) => {
-  const { sessions, session, send } = setUp();
+  const { openTransactions, open, send } = setUp();
   const waiting = Promise.all([send(), send()]);
-  sessions.end(session, { reason: "TIMEOUT", detail, participant });
+  openTransactions.end(open, { reason: "TIMEOUT", detail, participant });
   const ending = { kind: "aborted", reason: "TIMEOUT", detail: told };
   expect(await settled(waiting)).toEqual([ending, ending]);
 });
 
 test("a caller's share counts each of its open transactions once", () => {
-  const { stage, sessions, session } = setUp();
+  const { stage, openTransactions, open } = setUp();
   stage.begin();
-  expect(sessions.shares.of("ann")).toBe(2);
-  sessions.end(session, CANCELLED);
-  sessions.end(session, CANCELLED);
-  expect(sessions.shares.of("ann")).toBe(1);
+  expect(openTransactions.shares.of("ann")).toBe(2);
+  openTransactions.end(open, CANCELLED);
+  openTransactions.end(open, CANCELLED);
+  expect(openTransactions.shares.of("ann")).toBe(1);
 });
 
 test("a call too many is told to come back after the time of a resend", () => {
@@ -170,5 +170,5 @@ test("a call too many is told to come back after the time of a resend", () => {
 test("work that has a heading gets no other", () => {
   const stage = new Stage();
   const work = withHeading({ kind: "value", value: "1" });
-  expect(stage.sessions.withHeadings(stage.begin({ key: KEY, keyAt: "a" }), "a@1", work)).toBe(work);
+  expect(stage.openTransactions.withHeadings(stage.begin({ key: KEY, keyAt: "a" }), "a@1", work)).toBe(work);
 });

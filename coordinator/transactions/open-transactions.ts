@@ -1,6 +1,6 @@
 /**
  * Interactive transactions before their commit: their branches, the branches' tokens, and work under way. Nothing here
- * is durable: a restart ends the sessions and makes their tokens invalid (protocols §0.3).
+ * is durable: a restart ends them and makes their tokens invalid (protocols §0.3).
  */
 
 import {
@@ -51,7 +51,7 @@ interface Branch {
   readonly waiting: Item[];
 }
 
-export interface Session {
+export interface OpenTransaction {
   readonly id: TransactionId;
   readonly protocol: ProtocolName;
   /** The commit's timeout if `commit` names none, in milliseconds; 0: the coordinator's default. */
@@ -86,7 +86,7 @@ export interface Session {
   readonly leftMs?: () => number;
 }
 
-export interface SessionOptions extends Pick<Session, "timeoutMs" | "began"> {
+export interface OpeningOptions extends Pick<OpenTransaction, "timeoutMs" | "began"> {
   readonly isRetry?: boolean;
   readonly initiator?: NodeId | null;
   /** How long the transaction may stay open, in milliseconds; 0: no limit except the idle timeout. */
@@ -97,18 +97,18 @@ export interface SessionOptions extends Pick<Session, "timeoutMs" | "began"> {
   readonly caller?: string;
 }
 
-export interface SessionPorts {
+export interface OpenTransactionPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   send(to: NodeId, envelopes: readonly Envelope[]): void;
   isUp(node: NodeId): boolean;
-  /** Aborts the transaction of this session. */
-  abandon(session: Session, cause: Cause): void;
+  /** Aborts this transaction. */
+  abandon(open: OpenTransaction, cause: Cause): void;
   /** The cause of the abort, after a participant has ended its branch for this one. Absent: the participant's own. */
-  causeAfter?(session: Session, said: Cause): Cause;
+  causeAfter?(open: OpenTransaction, said: Cause): Cause;
 }
 
-export interface SessionTimes {
+export interface OpenTransactionTimes {
   readonly idleMs: number;
   /** Work without an answer is sent again after this time. */
   readonly resendMs: number;
@@ -127,14 +127,14 @@ export function isAtHome(payload: Uint8Array): boolean {
   return Buffer.compare(payload, AT_HOME) === 0;
 }
 
-export class Sessions {
-  private readonly open = new Map<TransactionId, Session>();
+export class OpenTransactions {
+  private readonly open = new Map<TransactionId, OpenTransaction>();
   /** How many are each caller's. */
   readonly shares = new Shares();
-  private readonly ports: SessionPorts;
-  private readonly times: SessionTimes;
+  private readonly ports: OpenTransactionPorts;
+  private readonly times: OpenTransactionTimes;
 
-  constructor(ports: SessionPorts, times: SessionTimes) {
+  constructor(ports: OpenTransactionPorts, times: OpenTransactionTimes) {
     this.ports = ports;
     this.times = times;
   }
@@ -143,7 +143,7 @@ export class Sessions {
     return this.open.size;
   }
 
-  begin(id: TransactionId, protocol: ProtocolName, options: SessionOptions): Session {
+  begin(id: TransactionId, protocol: ProtocolName, options: OpeningOptions): OpenTransaction {
     const {
       timeoutMs,
       began,
@@ -157,7 +157,7 @@ export class Sessions {
     } = options;
     const { clock, scheduler } = this.ports;
     const expiresMs = clock.nowMs() + openMs;
-    const session: Session = {
+    const open: OpenTransaction = {
       id,
       protocol,
       timeoutMs,
@@ -178,32 +178,32 @@ export class Sessions {
           ? { cancel: () => undefined }
           : scheduler.after(openMs, () => {
               const detail = `its client asked for no commit within its ${openMs} ms`;
-              this.ports.abandon(session, { reason: "TIMEOUT", detail, participant: null });
+              this.ports.abandon(open, { reason: "TIMEOUT", detail, participant: null });
             }),
     };
-    this.open.set(id, session);
+    this.open.set(id, open);
     this.shares.add(caller, 1);
-    this.touch(session);
-    return session;
+    this.touch(open);
+    return open;
   }
 
-  get(id: TransactionId): Session | undefined {
+  get(id: TransactionId): OpenTransaction | undefined {
     return this.open.get(id);
   }
 
-  all(): IterableIterator<Session> {
+  all(): IterableIterator<OpenTransaction> {
     return this.open.values();
   }
 
-  /** Removes the session. Waiting calls are told that the transaction has aborted. */
-  end(session: Session, { reason, detail, participant }: Cause): void {
-    if (this.open.delete(session.id)) this.shares.add(session.caller, -1);
-    session.idle.cancel();
-    session.heartbeat?.cancel();
-    session.expiry.cancel();
+  /** Removes the transaction. Waiting calls are told that the transaction has aborted. */
+  end(open: OpenTransaction, { reason, detail, participant }: Cause): void {
+    if (this.open.delete(open.id)) this.shares.add(open.caller, -1);
+    open.idle.cancel();
+    open.heartbeat?.cancel();
+    open.expiry.cancel();
     const isNamed = participant === null || detail.includes(participant);
     const why = isNamed ? detail : `${participant}: ${detail}`;
-    for (const branch of session.branches.values()) {
+    for (const branch of open.branches.values()) {
       for (const item of branch.waiting.splice(0)) {
         item.timer.cancel();
         item.done({ kind: "aborted", reason, detail: why });
@@ -221,9 +221,9 @@ export class Sessions {
     }
   }
 
-  /** Whether any participant is still working for the session. */
-  isBusy(session: Session): boolean {
-    return [...session.branches.values()].some((branch) => branch.waiting.length > 0);
+  /** Whether any participant is still working for the transaction. */
+  isBusy(open: OpenTransaction): boolean {
+    return [...open.branches.values()].some((branch) => branch.waiting.length > 0);
   }
 
   /**
@@ -233,11 +233,11 @@ export class Sessions {
    * @throws NemconError OVERLOADED if too many calls wait for it already; later OPERATION_FAILED
    */
   execute(
-    session: Session,
+    open: OpenTransaction,
     participant: NodeId,
     work: Uint8Array,
     timeoutMs: number,
-    caller = session.caller,
+    caller = open.caller,
   ): Promise<ExecutedWork> {
     const { promise, resolve, reject } = Promise.withResolvers<ExecutedWork>();
     const done = (worked: Worked): void => {
@@ -246,50 +246,50 @@ export class Sessions {
       const details = { abortReason, participant, ...sqlDetailsIn(detail) };
       reject(new NemconError("OPERATION_FAILED", `${participant}: ${detail}`, { details }));
     };
-    this.work(session, participant, work, timeoutMs, done, caller);
+    this.work(open, participant, work, timeoutMs, done, caller);
     return promise;
   }
 
   /** Sends work to a branch like `execute`, with a callback that is called once. @throws NemconError OVERLOADED */
   work(
-    session: Session,
+    open: OpenTransaction,
     participant: NodeId,
     work: Uint8Array,
     timeoutMs: number,
     done: (worked: Worked) => void,
-    caller = session.caller,
+    caller = open.caller,
   ): void {
-    this.touch(session);
-    let branch = session.branches.get(participant);
+    this.touch(open);
+    let branch = open.branches.get(participant);
     if (branch === undefined) {
       branch = { token: null, answered: 0, hasWorked: false, waiting: [] };
-      session.branches.set(participant, branch);
+      open.branches.set(participant, branch);
     }
     const { waiting, answered } = branch;
     if (waiting.length >= MOST_WAITING)
       throw new NemconError(
         "OVERLOADED",
-        `${waiting.length} calls of ${session.id} wait for ${participant} already. This one was not begun; wait for their answers.`,
+        `${waiting.length} calls of ${open.id} wait for ${participant} already. This one was not begun; wait for their answers.`,
         { retryAfterMs: this.times.resendMs },
       );
     const deadlineMs = this.ports.clock.nowMs() + timeoutMs;
     const number = answered + waiting.length + 1;
     waiting.push({
       number,
-      work: this.withHeadings(session, participant, work, caller),
+      work: this.withHeadings(open, participant, work, caller),
       deadlineMs,
       timer: { cancel: () => undefined },
       done,
     });
-    if (waiting.length === 1) this.sendFirst(session, participant);
+    if (waiting.length === 1) this.sendFirst(open, participant);
   }
 
   /**
    * Puts the caller in front of work, and at its home the idempotency key until the branch has done some: from then on it
    * has the key. An interactive transaction has no request that could be compared.
    */
-  withHeadings(session: Session, participant: NodeId, work: Uint8Array, caller = session.caller): Uint8Array {
-    const { key, keyAt, branches } = session;
+  withHeadings(open: OpenTransaction, participant: NodeId, work: Uint8Array, caller = open.caller): Uint8Array {
+    const { key, keyAt, branches } = open;
     if (hasHeading(work)) return work;
     if (key === null || keyAt !== participant || branches.get(participant)?.hasWorked === true)
       return withCaller(caller, work);
@@ -298,14 +298,14 @@ export class Sessions {
 
   /** Handles a participant's answer to work. */
   answer(from: NodeId, id: TransactionId, body: Message & { kind: "worked" | "work-failed" }): void {
-    const session = this.open.get(id);
-    const branch = session?.branches.get(from);
+    const open = this.open.get(id);
+    const branch = open?.branches.get(from);
     const item = branch?.waiting[0];
-    if (session === undefined || branch === undefined || item === undefined || item.number !== body.item) return;
+    if (open === undefined || branch === undefined || item === undefined || item.number !== body.item) return;
     if (branch.token !== null && body.kind === "worked" && !same(branch.token, body.token)) return;
     if (body.kind === "work-failed" && !body.usable) {
       const cause = { reason: body.reason, detail: body.detail, participant: from };
-      this.ports.abandon(session, this.ports.causeAfter?.(session, cause) ?? cause);
+      this.ports.abandon(open, this.ports.causeAfter?.(open, cause) ?? cause);
       return;
     }
     branch.token ??= body.token;
@@ -313,74 +313,74 @@ export class Sessions {
     branch.hasWorked ||= body.kind === "worked";
     branch.waiting.shift();
     item.timer.cancel();
-    this.touch(session);
-    if (branch.waiting.length > 0) this.sendFirst(session, from);
+    this.touch(open);
+    if (branch.waiting.length > 0) this.sendFirst(open, from);
     if (body.kind === "worked") item.done({ kind: "done", result: body.result });
     else item.done({ kind: "failed", reason: body.reason, detail: body.detail });
   }
 
   /** A participant has a link again: work that it may have missed is sent again. */
   reconnected(node: NodeId): void {
-    for (const session of this.open.values()) {
-      if ((session.branches.get(node)?.waiting.length ?? 0) > 0) this.sendItem(session, node);
+    for (const open of this.open.values()) {
+      if ((open.branches.get(node)?.waiting.length ?? 0) > 0) this.sendItem(open, node);
     }
   }
 
   /** A participant is down: transactions that wait for its work abort. */
   lost(node: NodeId): void {
-    for (const session of this.open.values())
-      if ((session.branches.get(node)?.waiting.length ?? 0) > 0) this.ports.abandon(session, unlinked([node]));
+    for (const open of this.open.values())
+      if ((open.branches.get(node)?.waiting.length ?? 0) > 0) this.ports.abandon(open, unlinked([node]));
   }
 
-  /** The branches of the session, as the commit uses them (protocols §0.1 W5). */
-  plans(session: Session): BranchPlan[] {
-    return [...session.branches].map(([participant, { token, answered }]) => ({
+  /** The branches of the transaction, as the commit uses them (protocols §0.1 W5). */
+  plans(open: OpenTransaction): BranchPlan[] {
+    return [...open.branches].map(([participant, { token, answered }]) => ({
       participant,
       token,
       workCount: answered,
-      work: session.closingAt?.has(participant) === true ? CLOSING : null,
+      work: open.closingAt?.has(participant) === true ? CLOSING : null,
     }));
   }
 
   /** Starts the idle timeout anew. */
-  touch(session: Session): void {
-    session.idle.cancel();
-    session.idle = this.ports.scheduler.after(this.times.idleMs, () => {
-      if (this.isBusy(session)) this.touch(session);
+  touch(open: OpenTransaction): void {
+    open.idle.cancel();
+    open.idle = this.ports.scheduler.after(this.times.idleMs, () => {
+      if (this.isBusy(open)) this.touch(open);
       else {
         const detail = `no work for ${this.times.idleMs} ms`;
-        this.ports.abandon(session, { reason: "IDLE_TIMEOUT", detail, participant: null });
+        this.ports.abandon(open, { reason: "IDLE_TIMEOUT", detail, participant: null });
       }
     });
   }
 
   /** Leaves it to the transaction's own deadline to end it, if it has one. Its branches get copies without work. */
-  keepAlive(session: Session): void {
-    if (session.heartbeat !== undefined || !this.open.has(session.id) || (session.leftMs?.() ?? 0) <= this.times.idleMs)
+  keepAlive(open: OpenTransaction): void {
+    if (open.heartbeat !== undefined || !this.open.has(open.id) || (open.leftMs?.() ?? 0) <= this.times.idleMs)
       return;
-    const { id: transaction, protocol, began } = session;
+    const { id: transaction, protocol, began } = open;
     const beat = (): void => {
-      this.touch(session);
-      for (const [to, { token, answered: item, waiting }] of session.branches) {
+      this.touch(open);
+      for (const [to, { token, answered: item, waiting }] of open.branches) {
         const body = { kind: "work", token, item, work: NO_PAYLOAD } as const;
         if (token !== null && waiting.length === 0)
           this.ports.send(to, [{ transaction, protocol, timeoutMs: this.times.resendMs, began, body }]);
       }
-      session.heartbeat = this.ports.scheduler.after(this.times.idleMs / BEATS_PER_IDLE_TIME, beat);
+      open.heartbeat = this.ports.scheduler.after(this.times.idleMs / BEATS_PER_IDLE_TIME, beat);
     };
-    session.heartbeat = this.ports.scheduler.after(this.times.idleMs / BEATS_PER_IDLE_TIME, beat);
+    open.heartbeat = this.ports.scheduler.after(this.times.idleMs / BEATS_PER_IDLE_TIME, beat);
   }
 
-  private sendFirst(session: Session, to: NodeId): void {
-    const item = this.sendItem(session, to);
-    if (item !== undefined) this.watch(session, to, item);
+  private sendFirst(open: OpenTransaction, to: NodeId): void {
+    const item = this.sendItem(open, to);
+    if (item !== undefined) this.watch(open, to, item);
   }
 
-  private sendItem(session: Session, to: NodeId): Item | undefined {
-    const branch = session.branches.get(to);
+  private sendItem(open: OpenTransaction, to: NodeId): Item | undefined {
+    const branch = open.branches.get(to);
     const item = branch?.waiting[0];
     if (branch === undefined || item === undefined) return undefined;
-    const { id: transaction, protocol, began } = session;
+    const { id: transaction, protocol, began } = open;
     const timeoutMs = Math.max(1, Math.round(item.deadlineMs - this.ports.clock.nowMs()));
     this.ports.send(to, [
       {
@@ -395,16 +395,16 @@ export class Sessions {
   }
 
   /** Sends an item again until it is answered. At its deadline the transaction aborts: the work may have run or not. */
-  private watch(session: Session, to: NodeId, item: Item): void {
+  private watch(open: OpenTransaction, to: NodeId, item: Item): void {
     const leftMs = item.deadlineMs - this.ports.clock.nowMs();
     item.timer = this.ports.scheduler.after(Math.max(1, Math.min(this.times.resendMs, leftMs)), () => {
-      const current = this.open.get(session.id) === session && session.branches.get(to)?.waiting[0] === item;
+      const current = this.open.get(open.id) === open && open.branches.get(to)?.waiting[0] === item;
       if (!current) return;
       if (this.ports.clock.nowMs() >= item.deadlineMs) {
-        this.ports.abandon(session, this.silence(to));
+        this.ports.abandon(open, this.silence(to));
         return;
       }
-      this.sendFirst(session, to);
+      this.sendFirst(open, to);
     });
   }
 
