@@ -19,12 +19,13 @@ import { hasTelemetry } from "../runtime/spans/index.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
 import { timeForServer } from "../service/grpc/index.ts";
 import { answerWhenOf, withKeyHome, type MessageService, type TransactionStatus } from "../service/index.ts";
+import { LONGEST_TIMER_MS } from "../runtime/timers/index.ts";
 import { defaultBudget, RetryBudget } from "./connection/budget.ts";
 import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./messaging/consume.ts";
 import { messagesAt } from "./messaging/requests.ts";
 import { Coordinators } from "./connection/coordinators.ts";
 import { grpcDial, type Dial } from "./connection/connection.ts";
-import { Deadline, LONGEST_MS } from "./deadline.ts";
+import { Deadline } from "./deadline.ts";
 import { closedError } from "./connection/endpoint.ts";
 import { joinWith, workIn, type JoinedTransaction } from "./join.ts";
 import { withLock, type HeldLock, type LockOptions, type LockSurroundings } from "./messaging/lock.ts";
@@ -259,7 +260,7 @@ export class ConnectedClient {
     checkFunction(work, "The transaction's callback");
     const request = enlistedRequest<Client, JoinedTransaction>();
     if (ticket && request?.ticket === ticket) {
-      const limit = this.deadline({ ...options, timeoutMs: options.timeoutMs ?? LONGEST_MS });
+      const limit = this.deadline({ ...options, timeoutMs: options.timeoutMs ?? LONGEST_TIMER_MS });
       return request.join(this, (transaction) => limit.race(workIn(transaction, work), "The work of join"));
     }
     const { coordinators, time, defaultTimeoutMs, read, proofs } = this;

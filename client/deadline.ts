@@ -1,13 +1,10 @@
 /** The deadline of a call, and the signal that can end it earlier. */
 
 import { invalidArgument, NemconError } from "../runtime/errors/index.ts";
-import { WheelTimer } from "../runtime/timers/index.ts";
+import { LONGEST_TIMER_MS, WheelTimer } from "../runtime/timers/index.ts";
 import type { TraceContext } from "../runtime/trace-context/index.ts";
 import type { Caller } from "../service/index.ts";
 import { systemTime, type Time } from "./time.ts";
-
-/** The longest time that a timer supports, in milliseconds: 24 days. */
-export const LONGEST_MS = 2 ** 31 - 1;
 
 export interface Endings {
   /** The deadline has passed. */
@@ -46,10 +43,10 @@ export class Deadline implements Caller {
   ) {
     if (typeof timeoutMs !== "number")
       throw invalidArgument("The option timeoutMs", "a number of milliseconds", timeoutMs);
-    if (!(timeoutMs > 0) || timeoutMs > LONGEST_MS) {
+    if (!(timeoutMs > 0) || timeoutMs > LONGEST_TIMER_MS) {
       throw new NemconError(
         "INVALID_REQUEST",
-        `A timeout (timeoutMs) must be 1 to ${LONGEST_MS} milliseconds, not ${timeoutMs}.`,
+        `A timeout (timeoutMs) must be 1 to ${LONGEST_TIMER_MS} milliseconds, not ${timeoutMs}.`,
       );
     }
     if (signal !== null && typeof signal.throwIfAborted !== "function")

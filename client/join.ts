@@ -1,7 +1,8 @@
 /** Work in another caller's transaction, with a ticket (docs/reference/tickets.md). */
 
 import { checkTicket, failureOf } from "../runtime/values/index.ts";
-import { Deadline, LONGEST_MS } from "./deadline.ts";
+import { LONGEST_TIMER_MS } from "../runtime/timers/index.ts";
+import { Deadline } from "./deadline.ts";
 import { TransactionAborted } from "./outcome.ts";
 import { ClientTransaction, type Branch, type TransactionContext } from "./transaction.ts";
 
@@ -41,7 +42,7 @@ export async function joinWith<T>(
   const { coordinators, time } = context;
   const id = checkTicket(ticket);
   const { answer, from } = await coordinators.aboutWhere(id, (one) => one.join(given, ticket), given);
-  const leftMs = Math.min(answer.leftMs ?? 0, LONGEST_MS);
+  const leftMs = Math.min(answer.leftMs ?? 0, LONGEST_TIMER_MS);
   const deadline =
     isDefault && leftMs > given.leftMs ? new Deadline(leftMs, given.signal, time, given.traceContext) : given;
   coordinators.learn(id, from);

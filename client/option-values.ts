@@ -4,7 +4,7 @@
  */
 
 import { checkFunction, invalidArgument } from "../runtime/errors/index.ts";
-import { LONGEST_MS } from "./deadline.ts";
+import { LONGEST_TIMER_MS } from "../runtime/timers/index.ts";
 
 type Check = (value: unknown, what: string) => void;
 
@@ -27,8 +27,8 @@ const names: Check = (value, what) => {
 // A text such as "false" would count as true.
 const flag = expecting("true or false", (value) => typeof value !== "string" || /^(true|1|)$/i.test(value));
 const timeout = expecting(
-  `a number of milliseconds from 1 to ${LONGEST_MS}`,
-  (value) => typeof value === "number" && value > 0 && value <= LONGEST_MS,
+  `a number of milliseconds from 1 to ${LONGEST_TIMER_MS}`,
+  (value) => typeof value === "number" && value > 0 && value <= LONGEST_TIMER_MS,
 );
 
 /** The other options are checked where they are used. */

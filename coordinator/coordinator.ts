@@ -459,8 +459,7 @@ export class Coordinator {
   private clientGone(client: string): void {
     const detail = "its client has no connection any more";
     for (const open of this.openTransactions.all())
-      if (open.client === client)
-        this.runner.abandon(open, { reason: "IDLE_TIMEOUT", detail, participant: null });
+      if (open.client === client) this.runner.abandon(open, { reason: "IDLE_TIMEOUT", detail, participant: null });
   }
 
   /** Whether a node has had no link for longer than a moment (down-nodes.ts). */

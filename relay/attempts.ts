@@ -9,6 +9,7 @@
  * starves, each goes ahead of waiting messages for a small share of the time.
  */
 
+import { doubledMs } from "../runtime/timers/index.ts";
 import { Share } from "./share.ts";
 import type { Answer } from "./target.ts";
 import { WINDOW_WEIGHT, type Pending } from "./window.ts";
@@ -177,7 +178,8 @@ export class Attempts {
       failedWeight += pending.weight;
       const dueMs = Math.max(failures.notBeforeMs, failures.lastMs + pauseMs(failures.doublings));
       if (nowMs < dueMs) continue;
-      if (this.lastAccepted > failures.successAfter) next.afterSuccess = longerDue(next.afterSuccess, { pending, dueMs });
+      if (this.lastAccepted > failures.successAfter)
+        next.afterSuccess = longerDue(next.afterSuccess, { pending, dueMs });
       else next.probe = longerDue(next.probe, { pending, dueMs: failures.lastMs + pauseMs(failures.count) });
     }
     // A window full of failed messages would have no later successes, so its second half is used slowly.
@@ -201,7 +203,7 @@ function settleShare({ share, isSpare, begunMs }: Attempt, nowMs: number): void 
 }
 
 function pauseMs(failures: number): number {
-  return Math.min(FIRST_PAUSE_MS * 2 ** failures, LONGEST_PAUSE_MS);
+  return doubledMs(FIRST_PAUSE_MS, failures, LONGEST_PAUSE_MS);
 }
 
 function longerDue(one: Due | null, other: Due): Due {

@@ -23,7 +23,10 @@ export function headersOf(
   position: number,
 ): { readonly head: MsgHdrs; readonly sizeBytes: number } {
   const head = headers();
-  head.set(POSITIONS_HEADER, [...positions].map(([each, reached]) => `${each} ${reached.position} ${reached.latestMs}`).join(","));
+  head.set(
+    POSITIONS_HEADER,
+    [...positions].map(([each, reached]) => `${each} ${reached.position} ${reached.latestMs}`).join(","),
+  );
   head.set(POSITION, String(positions.get(laneName(sourceText(source), ONLY_LANE))?.position ?? position));
   return { head, sizeBytes: head.get(POSITIONS_HEADER).length };
 }

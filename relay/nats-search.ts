@@ -19,7 +19,11 @@ export interface Subject {
  * @param name of the lane's position
  * @returns false: it is there, or the stream has removed the messages that would tell
  */
-export async function isMissing({ sequence, from }: Subject, name: string, message: PositionedMessage): Promise<boolean> {
+export async function isMissing(
+  { sequence, from }: Subject,
+  name: string,
+  message: PositionedMessage,
+): Promise<boolean> {
   const isEarlier = (stored: StoredMsg): boolean => {
     const reached = positionsOf(stored)?.get(name);
     if (reached === undefined || reached.latestMs < message.committedAt.getTime()) return true;

@@ -44,7 +44,12 @@ export function isInStream(positions: LanePositions, source: Source, lane: Lane,
 }
 
 /** The positions once the message is in the stream. */
-export function positionsWith(before: LanePositions, source: Source, lane: Lane, { position, committedAt }: PositionedMessage): LanePositions {
+export function positionsWith(
+  before: LanePositions,
+  source: Source,
+  lane: Lane,
+  { position, committedAt }: PositionedMessage,
+): LanePositions {
   const name = laneName(sourceText(source), lane);
   const latestMs = Math.max(committedAt.getTime(), before.get(name)?.latestMs ?? 0);
   const others = [...before].filter(([other]) => other !== name).slice(1 - MOST_POSITIONS);

@@ -8,14 +8,13 @@ import type * as proto from "../../proto/gen/index.ts";
 import { code } from "../../runtime/errors/index.ts";
 import { decodeStatus, detailsTrailer } from "../../runtime/grpc/index.ts";
 import type { TraceContext } from "../../runtime/trace-context/index.ts";
+import { LONGEST_TIMER_MS } from "../../runtime/timers/index.ts";
 
 type Stream = ClientDuplexStream<proto.CallStreamRequest, proto.CallStreamResponse__Output>;
 type Done = (error: ServiceError | null, response?: Buffer) => void;
 
 /** A stream without a call in this time ends, since it would keep the application's process alive. In milliseconds. */
 const IDLE_MS = 500;
-/** The longest time that a timer takes, in milliseconds. */
-const LONGEST_MS = 2 ** 31 - 1;
 
 export class CallStream {
   private readonly stream: Stream;
@@ -59,7 +58,7 @@ export class CallStream {
       if (this.hasEnded) this.finish();
       done(error, response);
     };
-    const isTimed = timeoutMs <= LONGEST_MS;
+    const isTimed = timeoutMs <= LONGEST_TIMER_MS;
     const late = (): void => end(failure(code.deadlineExceeded, "the time is over"));
     const timer = isTimed ? setTimeout(late, timeoutMs) : undefined;
     this.open.set(tag, end);

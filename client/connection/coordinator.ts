@@ -12,11 +12,12 @@ import {
 import { NemconError } from "../../runtime/errors/index.ts";
 import { checkDial, environmentSecurity } from "../../runtime/net/index.ts";
 import { grpcDial } from "./connection.ts";
-import { Deadline, LONGEST_MS } from "../deadline.ts";
+import { Deadline } from "../deadline.ts";
 import { Endpoint, type Connected } from "./endpoint.ts";
 import { Pipeline } from "../submit/pipeline.ts";
 import { systemTime } from "../time.ts";
 import { workOf } from "../submit/work.ts";
+import { LONGEST_TIMER_MS } from "../../runtime/timers/index.ts";
 
 export class RemoteCoordinator extends RemoteTransactions {
   readonly messages: MessageService;
@@ -69,7 +70,7 @@ export class RemoteCoordinator extends RemoteTransactions {
 }
 
 function deadlineOf({ leftMs, signal }: Caller): Deadline {
-  return new Deadline(Math.min(leftMs, LONGEST_MS), signal);
+  return new Deadline(Math.min(leftMs, LONGEST_TIMER_MS), signal);
 }
 
 /** How long an answer may take beyond the time that the transaction itself has. */

@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import type { NemconError, Reason } from "../../runtime/errors/index.ts";
 import { portIn, type MessageBatch, type StoredMessage } from "../../runtime/values/index.ts";
-import { pauseMs } from "../../runtime/timers/index.ts";
+import { doubledMs, pauseMs } from "../../runtime/timers/index.ts";
 import { runBatch, textOf, type BatchPorts, type BatchWork, type Handled } from "./batch.ts";
 import type { Coordinators } from "../connection/coordinators.ts";
 import { MessageStream } from "./message-stream.ts";
@@ -251,7 +251,7 @@ export class Consumer<Body> {
         if (failures === "moved") return;
         hasFailed = true;
         if (failures !== "parked") {
-          await this.pause(Math.min(FAILED_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS));
+          await this.pause(doubledMs(FAILED_MS, failures - 1, LONGEST_PAUSE_MS));
           continue;
         }
       }

@@ -46,6 +46,7 @@ import type { Ending } from "../transactions/interactive-calls.ts";
 import type { KeyedSubmission } from "../transactions/keys/keyed.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
+import { LONGEST_TIMER_MS } from "../../runtime/timers/index.ts";
 
 export interface LocalOptions {
   readonly scheduler: Pick<Scheduler, "after">;
@@ -83,7 +84,6 @@ const PAGE = 100;
 const DEFAULT_READ_MS = 10_000;
 /** The caller is answered this much before its deadline, if it has one. */
 const DEADLINE_MARGIN_MS = 20;
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 export class LocalTransactions implements TransactionService {
   private readonly coordinator: Coordinator;

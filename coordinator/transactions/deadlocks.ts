@@ -76,7 +76,9 @@ export class Deadlocks {
   /** The open transactions for which it waits, directly or through others. */
   private awaitedBy(open: OpenTransaction): Set<OpenTransaction> {
     const holdersOf = (waiter: OpenTransaction): OpenTransaction[] =>
-      this.reportsOf(waiter).flatMap(({ waitsFor }) => waitsFor.flatMap((id) => this.options.openTransactions.get(id) ?? []));
+      this.reportsOf(waiter).flatMap(({ waitsFor }) =>
+        waitsFor.flatMap((id) => this.options.openTransactions.get(id) ?? []),
+      );
     const awaited = new Set(holdersOf(open));
     for (const each of awaited) for (const holder of holdersOf(each)) awaited.add(holder);
     return awaited;

@@ -356,8 +356,7 @@ export class OpenTransactions {
 
   /** Leaves it to the transaction's own deadline to end it, if it has one. Its branches get copies without work. */
   keepAlive(open: OpenTransaction): void {
-    if (open.heartbeat !== undefined || !this.open.has(open.id) || (open.leftMs?.() ?? 0) <= this.times.idleMs)
-      return;
+    if (open.heartbeat !== undefined || !this.open.has(open.id) || (open.leftMs?.() ?? 0) <= this.times.idleMs) return;
     const { id: transaction, protocol, began } = open;
     const beat = (): void => {
       this.touch(open);

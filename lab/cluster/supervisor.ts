@@ -4,6 +4,7 @@ import { openSync } from "node:fs";
 import { NemconError } from "../../runtime/errors/index.ts";
 import { Lines } from "../../runtime/logs/index.ts";
 import { signalAtTheEnd } from "../../runtime/process/index.ts";
+import { doubledMs } from "../../runtime/timers/index.ts";
 import { describeExit, launch, type Launched } from "./launch.ts";
 
 export interface ServerSpec {
@@ -195,7 +196,7 @@ export class Supervisor {
       server.deaths = performance.now() - startedMs > LIVED_MS ? 1 : server.deaths + 1;
       server.retry = setTimeout(
         () => this.relaunch(server),
-        Math.min(RETRY_CAP_MS, FIRST_RETRY_MS * 2 ** (server.deaths - 1)),
+        doubledMs(FIRST_RETRY_MS, server.deaths - 1, RETRY_CAP_MS),
       );
     });
     await ready;

@@ -3,6 +3,7 @@
 import type { NodeId } from "../../protocols/index.ts";
 import { NemconError } from "../errors/index.ts";
 import { limits } from "../values/index.ts";
+import { LONGEST_TIMER_MS } from "../timers/index.ts";
 import type { CallResult } from "./items.ts";
 
 interface OpenCall {
@@ -11,9 +12,6 @@ interface OpenCall {
   readonly resolve: (payload: Uint8Array) => void;
   readonly reject: (error: NemconError) => void;
 }
-
-/** The longest timer of Node.js, in milliseconds (24 days): a longer one would fire at once. */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** A larger answer could end the link, and with it the transactions of others. */
 const MOST_ANSWER_BYTES = 3 * limits.messageBytes;

@@ -404,7 +404,8 @@ async function openBehind<R extends Role, Components extends NodeComponents>(
     opening.replayDone();
     const labels = { node, role, cluster: config.cluster, version: software };
     const { engine } = components.core;
-    const isNeeded = (peer: string): boolean => !engine.services.isRetired(peer) && (components.isNeeded?.(peer) ?? true);
+    const isNeeded = (peer: string): boolean =>
+      !engine.services.isRetired(peer) && (components.isNeeded?.(peer) ?? true);
     const measured = { labels, engine, isNeeded, links, journal };
     const waiting = (): WaitingTransaction[] => [...(components.waiting?.() ?? [])];
     return {
@@ -416,7 +417,10 @@ async function openBehind<R extends Role, Components extends NodeComponents>(
       links,
       readiness,
       callers,
-      services: [...components.services(), { definition: services.console, implementation: handlersOf(components.operator) }],
+      services: [
+        ...components.services(),
+        { definition: services.console, implementation: handlersOf(components.operator) },
+      ],
       metrics: () => [...nodeMetrics(measured, waiting(), components.active?.()), ...(components.metrics?.() ?? [])],
       waiting,
       close: () => {

@@ -1,8 +1,7 @@
 /** The real clock, event loop and random numbers for the engine. */
 
 import type { Clock, Random, Scheduler } from "../engine/index.ts";
-
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+import { LONGEST_TIMER_MS } from "../timers/index.ts";
 
 export const systemClock: Clock = {
   nowMs: () => performance.now(),

@@ -17,5 +17,10 @@ export const defaultBackoff: Backoff = { firstMs: 50, capMs: 1_000 };
  * @param random in [0, 1)
  */
 export function backoffMs({ firstMs, capMs }: Backoff, failures: number, random: number): number {
-  return Math.round(random * Math.min(capMs, firstMs * 2 ** (failures - 1)));
+  return Math.round(random * doubledMs(firstMs, failures - 1, capMs));
+}
+
+/** A pause that has doubled so many times, up to its limit. */
+export function doubledMs(firstMs: number, times: number, longestMs: number): number {
+  return Math.min(firstMs * 2 ** times, longestMs);
 }

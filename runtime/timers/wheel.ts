@@ -14,8 +14,8 @@ interface Scheduler {
 }
 
 const TICK_MS = 8;
-/** Node fires a longer timer at once, with a warning. */
-const LONGEST_ALARM_MS = 2 ** 31 - 1;
+/** 24 days. Node fires a longer timer at once, with a warning. */
+export const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** A timer. Owners extend this class, so that setting a timer allocates nothing more. It is in one wheel at most. */
 export abstract class WheelTimer {
@@ -124,7 +124,7 @@ export class TimerWheel {
     }
     this.alarmTick = next;
     const delayMs = Math.max(0, next * TICK_MS - this.clock.nowMs());
-    this.alarm = this.scheduler.after(Math.min(delayMs, LONGEST_ALARM_MS), () => this.expire());
+    this.alarm = this.scheduler.after(Math.min(delayMs, LONGEST_TIMER_MS), () => this.expire());
   }
 
   private expire(): void {

@@ -2,11 +2,12 @@
 
 import { z } from "zod";
 import { limits } from "../../runtime/values/index.ts";
+import { LONGEST_TIMER_MS } from "../../runtime/timers/index.ts";
 import { anyText, compiled, expected, fields, read, text, whole } from "./reading.ts";
 
 const optional = anyText.default("");
 const flag = z.boolean(expected("true or false"));
-const leftMs = whole(2 ** 31 - 1)
+const leftMs = whole(LONGEST_TIMER_MS)
   .min(1, expected("at least 1"))
   .describe("The time that the work has left, in milliseconds.");
 
@@ -71,7 +72,7 @@ const runTicket = fields({ run, leftMs, ...target, calls: whole().default(0).des
 
 const runReport = fields({
   run,
-  leftMs: whole(2 ** 31 - 1).describe("The time that the work has left, in milliseconds; 0: it is over."),
+  leftMs: whole(LONGEST_TIMER_MS).describe("The time that the work has left, in milliseconds; 0: it is over."),
   calls: listOf(
     fields({
       ...target,

@@ -34,6 +34,7 @@ import type { OnOutcome } from "../enlistment.ts";
 import type { InteractiveTransactions } from "../interactive.ts";
 import type { SubmitCall } from "../calls.ts";
 import { isAtHome } from "../open-transactions.ts";
+import { doubledMs } from "../../../runtime/timers/index.ts";
 
 export interface KeyedCall extends SubmitCall {
   readonly key: TransactionKey;
@@ -362,7 +363,7 @@ class KeyedRequest implements KeyedSubmission {
       this.onOutcome(answer, id);
       return;
     }
-    this.pauseMs = Math.min(pauseMs * 2, PAUSE_MS.longest);
+    this.pauseMs = doubledMs(pauseMs, 1, PAUSE_MS.longest);
     this.options.scheduler.after(pauseMs, () => {
       try {
         run();

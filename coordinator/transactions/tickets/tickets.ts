@@ -143,13 +143,13 @@ export class Tickets {
    * @returns a result for each, as `give` does @throws NemconError, after the transaction's abort
    */
   async giveAll(open: OpenTransaction, participants: readonly NodeId[], timeoutMs: number): Promise<ExecutedWork> {
-    const all = await Promise.all(
-      participants.map((node) => this.give(open, node, timeoutMs, open.caller)),
-    ).catch((thrown: unknown) => {
-      if (NemconError.is(thrown))
-        this.abort(open, { reason: "CANCELLED", detail: thrown.message, participant: null });
-      throw thrown;
-    });
+    const all = await Promise.all(participants.map((node) => this.give(open, node, timeoutMs, open.caller))).catch(
+      (thrown: unknown) => {
+        if (NemconError.is(thrown))
+          this.abort(open, { reason: "CANCELLED", detail: thrown.message, participant: null });
+        throw thrown;
+      },
+    );
     const results = all.flatMap((given) => (given.kind === "done" ? unpackResults(given.result) : []));
     return all.find(({ kind }) => kind !== "done") ?? { kind: "done", result: packResults(results) };
   }
@@ -180,7 +180,11 @@ export class Tickets {
   }
 
   /** Gives a ticket once the part of an earlier one is no longer closing. @throws NemconError */
-  giveAfter(open: OpenTransaction, earlier: string | undefined, give: () => Promise<ExecutedWork>): Promise<ExecutedWork> {
+  giveAfter(
+    open: OpenTransaction,
+    earlier: string | undefined,
+    give: () => Promise<ExecutedWork>,
+  ): Promise<ExecutedWork> {
     if (earlier === undefined) return give();
     const ticket = this.byTransaction.get(open)?.get(hashOfTicket(earlier));
     if (ticket?.awaitsClosing !== true)
@@ -190,7 +194,11 @@ export class Tickets {
   }
 
   /** Aborts the transaction, since work under a ticket has failed. The participant is asked first: it may know why. */
-  async fail(open: OpenTransaction, about: Pick<GivenTicket, "participant" | "giver">, how: string): Promise<ExecutedWork> {
+  async fail(
+    open: OpenTransaction,
+    about: Pick<GivenTicket, "participant" | "giver">,
+    how: string,
+  ): Promise<ExecutedWork> {
     const { participant } = about;
     const all = [...(this.byTransaction.get(open)?.values() ?? [])];
     const last = all.findLast((each) => each.participant === participant);
@@ -293,9 +301,7 @@ export class Tickets {
       this.shared.set(open, (this.shared.get(open) ?? new Map<NodeId, SharedBranch>()).set(participant, branch));
     }
     const found = branch.add(holder?.hash ?? CALLER, operations);
-    return found === null
-      ? null
-      : this.abort(open, { ...this.cause(participant, found.detail), reason: found.reason });
+    return found === null ? null : this.abort(open, { ...this.cause(participant, found.detail), reason: found.reason });
   }
 
   /** @param failed empty: the holder has done its part @returns null: the transaction goes on @throws NemconError */

@@ -189,7 +189,11 @@ function raisedHighValues(
   for (const name of new Set([...start.keys(), ...end.keys()])) {
     const [before = null, highValue = null] = [start.get(name), end.get(name)];
     if (highValue === before) continue;
-    if (highValue === null || highValue < (before ?? 0n) || capture.schema.tables.get(name.toLowerCase())?.autoincrement !== true)
+    if (
+      highValue === null ||
+      highValue < (before ?? 0n) ||
+      capture.schema.tables.get(name.toLowerCase())?.autoincrement !== true
+    )
       throw refused(
         "The request lowered a number in sqlite_sequence, which a part can't do. Leave that table to AUTOINCREMENT.",
       );

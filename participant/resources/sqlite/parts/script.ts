@@ -19,7 +19,8 @@ const BODY = `SELECT '{"rows":"' || iif(length(lines) > ${PART_CHARACTERS}, 'lar
 const READ_OUT = `SELECT ${quoteText(BODY)} || ${withKnownFunctions("group_concat(query, ' UNION ALL ')")} || '))' FROM nemcon_part_sql WHERE number IN (SELECT ${HEADING} UNION SELECT number FROM nemcon_part_keys)`;
 
 /** A row whose id an UPDATE has raised is put back by an INSERT, which would raise the table's high value too. */
-const SAVE_HIGH_VALUES = "UPDATE nemcon_part_open SET versions = (SELECT json_group_object(name, seq) FROM sqlite_sequence)";
+const SAVE_HIGH_VALUES =
+  "UPDATE nemcon_part_open SET versions = (SELECT json_group_object(name, seq) FROM sqlite_sequence)";
 const RESTORE_HIGH_VALUES =
   "UPDATE sqlite_sequence SET seq = coalesce((SELECT value FROM nemcon_part_open, json_each(versions) WHERE key = name), 0)";
 
@@ -74,7 +75,9 @@ function replayEarlierRowsSql(capture: PartCapture, { rows, highValues, signatur
     ...updates.map((update) => `UPDATE OR IGNORE ${update}`),
     ...deletes,
     ...(rows.length - inserts.length > 1 ? updates.toReversed().map((update) => `UPDATE OR IGNORE ${update}`) : []),
-    ...(changed.some(({ autoincrement }) => autoincrement) ? [SAVE_HIGH_VALUES, ...inserts, RESTORE_HIGH_VALUES] : inserts),
+    ...(changed.some(({ autoincrement }) => autoincrement)
+      ? [SAVE_HIGH_VALUES, ...inserts, RESTORE_HIGH_VALUES]
+      : inserts),
     ...[...highValues].flatMap(([name, highValue]) => [
       `INSERT INTO sqlite_sequence SELECT ${quoteText(name)}, 0 WHERE ${quoteText(name)} NOT IN (SELECT name FROM sqlite_sequence)`,
       `UPDATE sqlite_sequence SET seq = ${highValue} WHERE name = ${quoteText(name)} AND CAST(seq AS INTEGER) < ${highValue}`,

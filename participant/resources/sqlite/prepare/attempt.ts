@@ -132,7 +132,9 @@ class Attempt {
     this.earlier = new EarlierRows(work, committed, before.changes);
     this.size = new BranchSize(this.earlier.index.bytes);
     this.touched = new TouchedRows(work, committed, this.earlier, this.size);
-    this.highValues = new HighValues(work, before.changes.highValues, (table) => before.others.reservedBy(before.transaction, table));
+    this.highValues = new HighValues(work, before.changes.highValues, (table) =>
+      before.others.reservedBy(before.transaction, table),
+    );
     this.lastChanges = before.lastChanges;
     this.lastInsertRowid = before.lastInsertRowid;
     work.highestInsert = (table) => before.others.highestInsert(before.transaction, table);

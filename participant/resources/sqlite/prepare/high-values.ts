@@ -61,14 +61,21 @@ export class HighValues {
         if (id > (this.floor.get(name) ?? 0n)) highValues = new Map(highValues).set(name, id);
         continue;
       }
-      if (highValue === null || highValue < (start ?? 0n) || schema.tables.get(name.toLowerCase())?.autoincrement !== true)
+      if (
+        highValue === null ||
+        highValue < (start ?? 0n) ||
+        schema.tables.get(name.toLowerCase())?.autoincrement !== true
+      )
         throw refused(
           "A trigger writes to sqlite_sequence, where conflicts between branches can't be detected. Leave that table to AUTOINCREMENT.",
         );
       highValues = new Map(highValues).set(name, highValue);
     }
     for (const [name, id] of this.areNamed ? [] : this.inserted)
-      assert(id <= (highValues.get(name) ?? 0n) || id <= (this.floor.get(name) ?? 0n), "a high value covers each inserted id");
+      assert(
+        id <= (highValues.get(name) ?? 0n) || id <= (this.floor.get(name) ?? 0n),
+        "a high value covers each inserted id",
+      );
     return highValues;
   }
 }

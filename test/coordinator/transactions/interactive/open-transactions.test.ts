@@ -21,7 +21,8 @@ function setUp() {
     stage,
     openTransactions,
     open,
-    send: (to = "a@1", timeoutMs = 1_200, of: OpenTransaction = open) => openTransactions.execute(of, to, WORK, timeoutMs),
+    send: (to = "a@1", timeoutMs = 1_200, of: OpenTransaction = open) =>
+      openTransactions.execute(of, to, WORK, timeoutMs),
     answer: (item: number, token = TOKEN, from = "a@1", id = open.id) =>
       stage.deliver(from, id, { kind: "worked", token, item, result: RESULT }),
   };

@@ -11,7 +11,8 @@ const SCHEMA = `CREATE TABLE Sale (id INTEGER PRIMARY KEY AUTOINCREMENT, tag UNI
   CREATE TRIGGER sells AFTER INSERT ON plain WHEN new.n > 0 BEGIN INSERT INTO Sale VALUES (new.n, NULL); END`;
 const INSERT = "INSERT INTO Sale (tag) VALUES (NULL) RETURNING id";
 
-const highValues = (bench: Bench): string => bench.rows("SELECT name, seq FROM sqlite_sequence ORDER BY name").join(" ");
+const highValues = (bench: Bench): string =>
+  bench.rows("SELECT name, seq FROM sqlite_sequence ORDER BY name").join(" ");
 
 test.each([
   ["an insert", ["INSERT INTO Sale VALUES (11, NULL)"], 11],
