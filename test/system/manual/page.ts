@@ -55,6 +55,22 @@ export function pageOf(...paths: string[]): (words: string) => string {
   };
 }
 
+/** A file after the changes of a `diff` block, whose hunks have no context and are separated by empty lines. */
+export function withChanges(file: string, diff: string): string {
+  let changed = file;
+  for (const hunk of diff.trimEnd().split("\n\n")) {
+    const linesWith = (sign: string): string =>
+      hunk
+        .split("\n")
+        .filter((line) => line.startsWith(sign))
+        .map((line) => `${line.slice(1)}\n`)
+        .join("");
+    if (!changed.includes(linesWith("-"))) throw new Error(`The file lacks these lines:\n${linesWith("-")}`);
+    changed = changed.replace(linesWith("-"), () => linesWith("+"));
+  }
+  return changed;
+}
+
 /** The README's example of a subcommand, with the installed command in place of the clone's. */
 export function readmeCommand(subcommand: string): string {
   const example = examplesOf("README.md").find((each) => each.startsWith(`bin/nemcon.cjs ${subcommand} `));

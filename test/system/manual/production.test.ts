@@ -1,4 +1,4 @@
-/** The tutorial's services take the steps of the page on production as they stand, and keep their data. */
+/** The services of the start page for Node take the steps of the page on production as they stand, and keep their data. */
 
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -7,11 +7,12 @@ import { freePorts } from "../../../runtime/process/ports.ts";
 import { setStandbys } from "../../integration/databases/standbys.ts";
 import { hasManyLoopbacks } from "../deployment/containers.ts";
 import { managedWithStandby, restartWith, upgrade } from "./managed-postgres.ts";
-import { examplesOf, pageOf, textOf } from "./page.ts";
+import { examplesOf, pageOf, textOf, withChanges } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const tutorial = (words: string): string => examplesOf("docs/use/tutorial.md").find((each) => each.includes(words))!;
+const startPage = (words: string): string => examplesOf("docs/start/node.md").find((each) => each.includes(words))!;
+const onPostgres = (name: string): string => withChanges(startPage(`// ${name}.mts`), startPage(`/${name}\``));
 
 test.skipIf(!hasManyLoopbacks)(
   "without a superuser, beside a standby: two processes with TLS, alerts, a restore, a promotion, and the later changes",
@@ -22,10 +23,12 @@ test.skipIf(!hasManyLoopbacks)(
     for (const server of [standby, postgres]) await restartWith(server, setting, value);
     const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
     const terminal = new Terminal();
-    const [stockPort, prometheusPort, proxyPort] = await freePorts(3);
+    const [ordersPort, stockPort, prometheusPort, proxyPort] = await freePorts(4);
     terminal.replaced.set("127.0.0.1:8080", `127.0.0.1:${proxyPort}`);
-    terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${stockPort}`).set("listen(3000", `listen(${stockPort}`);
-    const order = (id: string) => terminal.until(`PG=postgres://orders@$DB node order.mts ${id} 1`, "committed\n");
+    terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${ordersPort}`).set("listen(3000", `listen(${ordersPort}`);
+    terminal.replaced.set("127.0.0.1:3001", `127.0.0.1:${stockPort}`).set("listen(3001", `listen(${stockPort}`);
+    const order = (id: string) => terminal.until(`curl -X POST "http://127.0.0.1:3000/orders/1?id=${id}"`, "Placed.");
+    const startService = (name: string): string => `PG=postgres://${name}@$DB node ${name}.mts &\n${name}=$!\n`;
     const stop = (signal: string, pids: string) => terminal.run(`kill -${signal} ${pids}; wait ${pids} || true`);
 
     await terminal.run(`ln -s ${root}node_modules/pg node_modules/pg; cp ${root}docs/prometheus-rules.yaml .
@@ -36,17 +39,16 @@ test.skipIf(!hasManyLoopbacks)(
     expect(await terminal.run(doctor)).toMatch(/^ok +connections .* keeps 8 at rest, and may take 66 /m);
     expect(await terminal.run(page("pg_read_all_stats") + doctor)).not.toContain("standby");
     const withRoles = (text: string) => text.replaceAll("$PG/orders", "$ORDERS").replaceAll("$PG/stock", "$STOCK");
-    await terminal.run(
-      withRoles(`${tutorial("CREATE DATABASE").replace(/.*/, "")}${tutorial("nemcon serve")}first=$!`),
-    );
+    const [serve] = /^nemcon serve .*/m.exec(startPage("nemcon serve orders=$PG"))!;
+    await terminal.run(withRoles(`${startPage("CREATE DATABASE").replace(/.*/, "")}${serve}\nfirst=$!`));
     await postgres.sql("stock", "UPDATE stock SET free = 100");
-    for (const file of ["// stock.mts", "// order.mts"]) await terminal.save(tutorial(file));
-    const startStock = `PG=postgres://stock@$DB ${tutorial("node stock.mts")}stock=$!`;
-    await terminal.run(startStock);
-    await order("tutorial");
+    for (const name of ["stock", "orders"]) await terminal.save(onPostgres(name));
+    const startServices = startService("stock") + startService("orders");
+    await terminal.run(startServices);
+    await order("before-production");
     const listed = await terminal.run("nemcon tx list --state committed --coordinator 127.0.0.1:7410");
     const [earlier] = /coordinator\.\S+/.exec(listed)!;
-    await stop("TERM", "$first");
+    await stop("TERM", "$orders $first");
 
     await terminal.run(
       `${page("nemcon certificates")}mkdir -p second/certs; cp certs/{authority.pem,serve.*} second/certs`,
@@ -59,7 +61,8 @@ test.skipIf(!hasManyLoopbacks)(
     await terminal.run(starts.second);
     const asShop = page("shop.pem");
     await terminal.run(asShop);
-    await terminal.save(tutorial("// order.mts").replace(/^const client = .*\n/m, page("connect(")));
+    await terminal.save(onPostgres("orders").replace(/^const client = .*\n/m, page("connect(")));
+    await terminal.run(startService("orders"));
     // This application's order needs the sidecar's certificate. test/system/proxy/production.test.ts has real ones.
     const insert = JSON.stringify({ branches: [{ participant: "orders", operations: [{ sql: "SELECT 1" }] }] });
     await terminal.save(`#!/bin/sh\nexec curl --silent $NEMCON_URL/v1/transactions --json '${insert}'\n`, "bin/rails");
@@ -101,7 +104,7 @@ test.skipIf(!hasManyLoopbacks)(
     await expect.poll(() => postgres.sql("stock", "SELECT free FROM stock")).toEqual([["94"]]);
 
     const prepared = page("pg_prepared_xacts").trim();
-    await stop("TERM", "$stock");
+    await stop("TERM", "$orders $stock");
     await terminal.until(prepared, "0\n");
     await stop("TERM", "$second");
     await standby.sql("", "SELECT pg_promote()");
@@ -111,13 +114,13 @@ test.skipIf(!hasManyLoopbacks)(
     }
     await setStandbys(postgres, "");
     await upgrade(postgres, programs);
-    await terminal.run(doctor + startStock);
+    await terminal.run(doctor + startServices);
     const ofUnit = /^ExecStart=(.*)/m.exec(readFileSync(`${root}deploy/nemcon-serve.service`, "utf8"))![1];
     await terminal.run(`ADDRESS=10.0.0.1:7410\n${ofUnit}\nfirst=$!`);
     for (const id of ["last", "upgraded"]) await order(id);
     expect(await postgres.sql("stock", "SELECT free FROM stock")).toEqual([["93"]]);
 
-    await stop("TERM", "$stock $first");
+    await stop("TERM", "$orders $stock $first");
     for (const start of Object.values(starts)) await terminal.run(start.replace("stock=$STOCK ", ""));
     await terminal.run(page("operator retire"));
     await postgres.sql("", "DROP DATABASE stock");

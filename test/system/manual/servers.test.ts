@@ -26,54 +26,21 @@ const stockService = (example: string): string => `${poolOf("stock")}
       response.sendStatus((await taking.catch(() => null))?.rowCount === 1 ? 200 : 409);
     }).listen(3000, "127.0.0.1");`;
 
-async function followOnSqlite(page: (words: string) => string): Promise<void> {
-  const terminal = new Terminal();
-  const [port] = await freePorts(1);
-  terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${port}`).set("listen(3000", `listen(${port}`);
-  await terminal.run(`ln -sfn ${join(pg, "..", "better-sqlite3")} node_modules/better-sqlite3`);
-  await terminal.run(`export NEMCON_LISTEN=127.0.0.1:7410\n${page("CREATE TABLE")}`);
-  const linked = () => terminal.until("curl http://127.0.0.1:7410/metrics | grep -c '^nemcon_peer_up.* 1$'", "6");
-  await linked();
-  for (const file of ["// stock.mts", "// order.mts"]) await terminal.save(page(file));
-  await terminal.run("node stock.mts &");
-  await terminal.until("curl http://127.0.0.1:3000/reserve/nothing/1", "error: 409");
-  expect(await terminal.run(page("order-2"))).toMatch(/^committed\naborted: .* answered 409/);
-  await linked();
-  expect(await terminal.run(page("SELECT"))).toBe("committed\norder-1|lamp|2\nlamp|2\n");
-}
-
-test("the tutorial and README's services, from a PostgreSQL as it is installed", async () => {
-  const postgres = await startServer("postgres", asInstalled);
+test("README's services commit together or not at all, and a lost journal is restored", async () => {
+  const postgres = await startServer("postgres");
   onTestFinished(() => postgres.close());
+  await postgres.create("orders", "CREATE TABLE orders (id text PRIMARY KEY, item text, count integer)");
+  await postgres.create("stock", "CREATE TABLE stock (item text, free integer CHECK (free >= 0))");
+  await postgres.sql("stock", "INSERT INTO stock VALUES ('lamp', 1)");
   const terminal = new Terminal();
   const [port] = await freePorts(1);
   terminal.replaced.set("127.0.0.1:3000", `127.0.0.1:${port}`).set("listen(3000", `listen(${port}`);
-  await terminal.run(`ln -sfn ${pg} node_modules/pg`);
-  terminal.replaced.set("postgres://postgres@127.0.0.1:5432", postgres.urlOf("").replace(/\/\w*$/, ""));
-  const page = pageOf("docs/use/tutorial.md");
-  await terminal.run(page("ALTER SYSTEM"));
-  await postgres.kill();
-  await postgres.start();
-  await terminal.run(page("CREATE DATABASE"));
-  await terminal.run(`export NEMCON_LISTEN=127.0.0.1:7410\n${page("nemcon serve")}`);
-  await terminal.save(page("// stock.mts"));
-  await terminal.run(page("node stock.mts"));
-  await terminal.save(page("// order.mts"));
-  const serves = () => terminal.until("curl http://127.0.0.1:3000/reserve/nothing/1", "error: 409");
-  await serves();
-  const linked = (): Promise<void> =>
-    terminal.until("curl http://127.0.0.1:7410/metrics | grep -c '^nemcon_peer_up.* 1$'", "6");
-  await linked();
-  expect(await terminal.run(page("order-2"))).toMatch(/^committed\naborted: .* answered 409/);
-  await terminal.run(page("kill -9"));
-  await linked();
-  expect(await terminal.run(page("SELECT"))).toBe("committed\norder-1|lamp|2\nlamp|3\n");
-  await followOnSqlite(pageOf("examples/recipes/sqlite-tutorial.md"));
+  await terminal.run(`ln -sfn ${pg} node_modules/pg
+    export NEMCON_LISTEN=127.0.0.1:7410 PG=${postgres.urlOf("").replace(/\/\w*$/, "")}`);
 
   const readme = (words: string): string => examplesOf("README.md").find((each) => each.includes(words)) ?? "";
-  await terminal.run("kill %?nemcon.log; wait %?nemcon.log");
   await terminal.run(`${readme("nemcon serve").replaceAll("postgres://app@127.0.0.1", "$PG").trim()} 2> nemcon.log &`);
-  await linked();
+  await terminal.until("curl http://127.0.0.1:7410/metrics | grep -c '^nemcon_peer_up.* 1$'", "6");
   mkdirSync(join(terminal.directory, "express"));
   const node = await nodeOrms(join(terminal.directory, "express"));
   await terminal.save(stockService(readme(".middleware")), "express/stock.mts");
@@ -81,14 +48,12 @@ test("the tutorial and README's services, from a PostgreSQL as it is installed",
     `${poolOf("orders")} const id = process.argv[2];\n${readme("transact(")}client.close(); await pool.end();`,
     "readme.mts",
   );
-  expect(await terminal.run("node readme.mts with-the-tutorials-stock")).toBe("committed\n");
-  await terminal.run(`kill %?stock.mts; wait %?stock.mts || true; ${node.join(" ")} express/stock.mts &`);
-  await serves();
+  await terminal.run(`${node.join(" ")} express/stock.mts &`);
+  await terminal.until("curl http://127.0.0.1:3000/reserve/nothing/1", "error: 409");
   const books = `psql $PG/orders -At -c "SELECT count(*) FROM orders"; psql $PG/stock -At -c "TABLE stock"`;
-  expect(await terminal.run(`node readme.mts order-3; ${books}`)).toBe("committed\n3\nlamp|1\n");
-  await terminal.run(`psql $PG/stock -c "UPDATE stock SET free = 0"`);
-  expect(await terminal.run(`node readme.mts order-4 2>&1 | grep ^Error || true; ${books}`)).toBe(
-    "Error: Sold out.\n3\nlamp|0\n",
+  expect(await terminal.run(`node readme.mts order-1; ${books}`)).toBe("committed\n1\nlamp|0\n");
+  expect(await terminal.run(`node readme.mts order-2 2>&1 | grep ^Error || true; ${books}`)).toBe(
+    "Error: Sold out.\n1\nlamp|0\n",
   );
 
   // The example of the page on recovery that needs a database server.

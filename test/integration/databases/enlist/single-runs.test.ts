@@ -1,4 +1,4 @@
-/** On SQLite, requests whose handlers can run only once take turns (docs/use/orms.md#conflicts-on-sqlite). */
+/** On SQLite, requests whose handlers can run only once take turns (orm/README.md#conflicts-on-sqlite). */
 
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";

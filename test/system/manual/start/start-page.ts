@@ -11,6 +11,7 @@ import { examplesOf, headingsOf, pageOf, textOf } from "../page.ts";
 import { Terminal } from "../terminal.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
+/** The sections that every start page has, in this order. */
 const HEADINGS = [
   "install",
   "prepare-two-databases",
@@ -39,10 +40,10 @@ export class StartPage {
     const free = await freePorts(ports.length);
     const page = new StartPage(path, new Map(ports.map((port, at) => [String(port), free[at]!])));
     const sections = headingsOf(textOf(path)).filter(({ level }) => level === 2);
-    expect(sections.map(({ anchor }) => anchor)).toEqual(HEADINGS);
+    expect(sections.map(({ anchor }) => anchor).filter((anchor) => HEADINGS.includes(anchor))).toEqual(HEADINGS);
     const install = examplesOf("README.md").find((each) => each.includes("npm pack"));
     // This checkout has the driver, which an installed command lacks.
-    const driver = textOf(path).includes("psql ") ? " pg@8" : "";
+    const driver = textOf(`${path}#prepare-two-databases`).includes("psql ") ? " pg@8" : "";
     expect(page.take("npm pack")).toBe(`${install?.trimEnd()}${driver}\nexport CLONE=$PWD\n`);
     const clone = join(page.terminal.directory, ".clone");
     for (const each of copied) cpSync(join(root, each), join(clone, each), { recursive: true });
@@ -87,12 +88,13 @@ export class StartPage {
       });
   }
 
-  /** Runs a block once. It has to print the block of text that follows it on the page. */
-  async expectOutput(words: string): Promise<void> {
+  /** Runs a block once. It has to print the block of text that follows it on the page. @returns its commands */
+  async expectOutput(words: string): Promise<string> {
     const commands = this.take(words);
     const printed = await this.terminal.run(this.local(commands));
     const logs = printed === this.textAfter(commands) ? "" : await this.terminal.run("tail -n 40 *.log");
     expect(printed, logs).toBe(this.textAfter(commands));
+    return this.local(commands);
   }
 
   /** Runs a block of queries until it prints that text, since a participant may apply a commit after the response. */
@@ -104,8 +106,8 @@ export class StartPage {
   }
 
   /** Orders too many lamps. The response's header has to lead to the refused call. */
-  async expectCause(port: number): Promise<void> {
-    const { headers } = await fetch(this.local(`http://127.0.0.1:${port}/orders/9`), { method: "POST" });
+  async expectCause(port: number, query = ""): Promise<void> {
+    const { headers } = await fetch(this.local(`http://127.0.0.1:${port}/orders/9${query}`), { method: "POST" });
     const at = await this.terminal.local("127.0.0.1:7410");
     const found = await fetch(`http://${at}/v1/cluster/transactions/${headers.get("Nemcon-Transaction")}`);
     expect(await found.json()).toMatchObject({
