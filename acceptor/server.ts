@@ -3,7 +3,7 @@
  * asks it for the addresses of participants.
  */
 
-import { acceptorOperatorService, consoleCalls } from "../runtime/operator/index.ts";
+import { acceptorOperatorService, consoleCalls } from "../runtime/server/operator/index.ts";
 import {
   prepareNode,
   serveNode,
@@ -11,10 +11,10 @@ import {
   type PreparedNode,
   type RunningNode,
   type ServeOptions,
-} from "../runtime/node/index.ts";
-import type { AcceptorConfig, ConfigInputs, Faults } from "../runtime/config/index.ts";
+} from "../runtime/server/index.ts";
+import type { AcceptorConfig, ConfigInputs, Faults } from "../runtime/host/config/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
-import { services } from "../runtime/grpc/index.ts";
+import { services } from "../runtime/net/grpc/index.ts";
 import { Acceptor } from "./acceptor.ts";
 
 export interface RunningAcceptor extends RunningNode {
@@ -80,7 +80,7 @@ export function prepareAcceptor(
         if (item.kind === "watermark") acceptor.onWatermark(from, item.below, item.except);
       },
       http: async (http) => {
-        const { httpListener } = await import("../service/http/index.ts");
+        const { httpListener } = await import("../runtime/api/http/index.ts");
         return httpListener({ ...http, role: "acceptor", node: host.node, services: null });
       },
       operator: consoleCalls(asked, host.described, null),

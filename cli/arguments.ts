@@ -1,7 +1,7 @@
 /** Parses arguments and options of the command line. */
 
 import { InvalidArgumentError, Option } from "commander";
-import { bytesIn, millisecondsIn } from "../runtime/text/index.ts";
+import { bytesIn, millisecondsIn } from "../runtime/base/text/index.ts";
 
 const LARGEST_PORT = 65_535;
 

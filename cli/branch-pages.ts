@@ -2,8 +2,8 @@
 
 import type * as proto from "../proto/gen/index.ts";
 import { hostOf } from "../runtime/net/index.ts";
-import { ParticipantStub, call, type Called } from "../runtime/grpc/index.ts";
-import { limits } from "../runtime/values/index.ts";
+import { ParticipantStub, call, type Called } from "../runtime/net/grpc/index.ts";
+import { limits } from "../runtime/base/values/index.ts";
 
 const ANSWER_MS = 10_000;
 

@@ -1,6 +1,6 @@
 /** One run of the command `nemcon`: its arguments, its output, its exit code. */
 
-import { claimProcess } from "../runtime/process/index.ts";
+import { claimProcess } from "../runtime/host/process/index.ts";
 import { leave, report, wantsJson } from "./exit.ts";
 import { Output } from "./output.ts";
 import { run } from "./program.ts";

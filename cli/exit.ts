@@ -1,9 +1,9 @@
 /** Ends the command: prints its error, chooses the exit code, and flushes the output first. */
 
 import { CommanderError } from "commander";
-import type { TransactionAborted } from "../client/index.ts";
-import { exit, NemconError, type ExitCode } from "../runtime/errors/index.ts";
-import { priorityPrefix } from "../runtime/text/index.ts";
+import type { TransactionAborted } from "../node/client/index.ts";
+import { exit, NemconError, type ExitCode } from "../runtime/base/errors/index.ts";
+import { priorityPrefix } from "../runtime/base/text/index.ts";
 import type { Output } from "./output.ts";
 
 /** Whether --json is given. Checked before the arguments are parsed, so that errors in them are printed as JSON too. */

@@ -4,7 +4,7 @@
  */
 
 import { styleText } from "node:util";
-import type { Json } from "../service/index.ts";
+import type { Json } from "../runtime/api/index.ts";
 
 type Style = "bold" | "dim" | "red" | "green" | "yellow";
 

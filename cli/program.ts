@@ -1,13 +1,13 @@
 /** All commands of `nemcon`. Only the module of the command that is called is loaded. */
 
 import { Command, CommanderError } from "commander";
-import { exit, NemconError, suggestion } from "../runtime/errors/index.ts";
-import { withoutSecrets } from "../runtime/text/index.ts";
+import { exit, NemconError, suggestion } from "../runtime/base/errors/index.ts";
+import { withoutSecrets } from "../runtime/base/text/index.ts";
 import { helpLayout, listChoices } from "./help.ts";
 import type { Output } from "./output.ts";
 import { withExamples, withJson, type Define, type Shell } from "./shell.ts";
 import { watchForSilence } from "./silent-nodes.ts";
-import { version } from "../runtime/process/index.ts";
+import { version } from "../runtime/host/process/index.ts";
 
 interface Entry {
   readonly name: string;

@@ -5,7 +5,7 @@
 
 import { flushCompileCache } from "node:module";
 import { Option, type Command } from "commander";
-import { exit } from "../runtime/errors/index.ts";
+import { exit } from "../runtime/base/errors/index.ts";
 import {
   isUnset,
   keysOf,
@@ -15,12 +15,12 @@ import {
   type Key,
   type Role,
   type Sources,
-} from "../runtime/config/index.ts";
-import { openLog, type Log, type OpenLog } from "../runtime/logs/index.ts";
-import type { Misconfiguration } from "../runtime/node/index.ts";
-import { notifyReady } from "../runtime/process/index.ts";
+} from "../runtime/host/config/index.ts";
+import { openLog, type Log, type OpenLog } from "../runtime/base/telemetry/logs/index.ts";
+import type { Misconfiguration } from "../runtime/server/index.ts";
+import { notifyReady } from "../runtime/host/process/index.ts";
 import { forcedWrite } from "./arguments.ts";
-import type { Json } from "../service/index.ts";
+import type { Json } from "../runtime/api/index.ts";
 import type { Shell } from "./shell.ts";
 import { startTelemetry } from "./telemetry.ts";
 

@@ -1,7 +1,7 @@
 /** What every command receives: its output, its exit code, and the signal to stop. */
 
 import type { Command } from "commander";
-import { exit } from "../runtime/errors/index.ts";
+import { exit } from "../runtime/base/errors/index.ts";
 import type { Output } from "./output.ts";
 
 const stopSignals = ["SIGINT", "SIGTERM"] as const;

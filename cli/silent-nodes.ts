@@ -27,7 +27,7 @@ export function watchForSilence(command: Command, output: Output, ended: AbortSi
 
 async function probe(address: string, output: Output, ended: AbortSignal): Promise<void> {
   if (ended.aborted) return;
-  const { grpcDial } = await import("../client/connection/connection.ts");
+  const { grpcDial } = await import("../node/client/connection/connection.ts");
   const { checkDial, environmentSecurity } = await import("../runtime/net/index.ts");
   checkDial(address, environmentSecurity());
   const timer = setTimeout(() => {

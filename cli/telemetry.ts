@@ -1,6 +1,6 @@
 /** Turns on traces for a server if OpenTelemetry's own variables ask for them. Its SDK is loaded only then. */
 
-import type { Log } from "../runtime/logs/index.ts";
+import type { Log } from "../runtime/base/telemetry/logs/index.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

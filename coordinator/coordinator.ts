@@ -33,8 +33,8 @@ import {
   type Scheduler,
   type Shortage,
 } from "../runtime/engine/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
-import type { Metric } from "../runtime/metrics/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
+import type { Metric } from "../runtime/base/telemetry/metrics/index.ts";
 import { DownNodes, DOWN_AFTER_MS, RETURN_MS } from "./cluster/down-nodes.ts";
 import { Admission, type Refusals } from "./admission/admission.ts";
 import { AppliedAnswers } from "./transactions/applied-answers.ts";

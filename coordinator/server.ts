@@ -2,8 +2,18 @@
 
 import type { NodeId, ProtocolName } from "../protocols/index.ts";
 import type { GroupEntry } from "../runtime/engine/index.ts";
-import { handlersOf, operatorService, waitingTransactions, type OperatedNode } from "../runtime/operator/index.ts";
-import { parseNodeAddress, type ConfigInputs, type CoordinatorConfig, type Faults } from "../runtime/config/index.ts";
+import {
+  handlersOf,
+  operatorService,
+  waitingTransactions,
+  type OperatedNode,
+} from "../runtime/server/operator/index.ts";
+import {
+  parseNodeAddress,
+  type ConfigInputs,
+  type CoordinatorConfig,
+  type Faults,
+} from "../runtime/host/config/index.ts";
 import {
   prepareNode,
   serveNode,
@@ -15,10 +25,10 @@ import {
   type ReplicableNode,
   type RunningNode,
   type ServeOptions,
-} from "../runtime/node/index.ts";
-import type { Log } from "../runtime/logs/index.ts";
+} from "../runtime/server/index.ts";
+import type { Log } from "../runtime/base/telemetry/logs/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
-import { identityOf, services, unary } from "../runtime/grpc/index.ts";
+import { identityOf, services, unary } from "../runtime/net/grpc/index.ts";
 import { DOWN_AFTER_MS } from "./cluster/down-nodes.ts";
 import { serveTransactions } from "./api/handlers.ts";
 import { LinkedNodes } from "./cluster/linked.ts";
@@ -28,9 +38,9 @@ import { eventLoopIsBusy, RefusalPace } from "./admission/pace.ts";
 import { Roster } from "./cluster/roster.ts";
 import { Coordinator } from "./coordinator.ts";
 import type { CoordinatorNetwork } from "./network.ts";
-import { limits as fixedLimits } from "../runtime/values/index.ts";
-import type { HttpServices } from "../service/http/index.ts";
-import type { MembersRequest } from "../service/index.ts";
+import { limits as fixedLimits } from "../runtime/base/values/index.ts";
+import type { HttpServices } from "../runtime/api/http/index.ts";
+import type { MembersRequest } from "../runtime/api/index.ts";
 import { consoleOf } from "./console/components.ts";
 import { coordinatorsIn, Members } from "./replicas/members.ts";
 import { OtherCoordinators } from "./replicas/others.ts";
@@ -118,7 +128,7 @@ async function httpOf(
   node: string,
   clientServices: HttpServices,
 ): ReturnType<NodeComponents["http"]> {
-  const { httpListener } = await import("../service/http/index.ts");
+  const { httpListener } = await import("../runtime/api/http/index.ts");
   return httpListener({ ...http, role: "coordinator", node, services: clientServices });
 }
 

@@ -1,7 +1,7 @@
 /** Loads the planted bugs (docs/internals/lab.md) where they are wanted: they come with the repository, not with the package. */
 
 import type * as Bugs from "./bugs/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
 
 /** @throws NemconError USAGE in the published package */
 export function loadBugs(): Promise<typeof Bugs> {

@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { TransactionId } from "../protocols/index.ts";
-import type { OperatedNode } from "../runtime/operator/index.ts";
+import type { OperatedNode } from "../runtime/server/operator/index.ts";
 import type { OpenResource } from "./open-resource.ts";
 import { IN_DATABASE } from "./resources/external/own-tables.ts";
 

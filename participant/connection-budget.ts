@@ -1,9 +1,9 @@
 /** Compares the connections that some participants and their journals may take with what each PostgreSQL server allows. */
 
-import type { ParticipantConfig } from "../runtime/config/index.ts";
-import { readPostgresAddress } from "../runtime/drivers/index.ts";
-import { STANDBYS_FIRST } from "../runtime/text/index.ts";
-import { databaseKindOf } from "../runtime/values/index.ts";
+import type { ParticipantConfig } from "../runtime/host/config/index.ts";
+import { readPostgresAddress } from "../runtime/databases/drivers/index.ts";
+import { STANDBYS_FIRST } from "../runtime/base/text/index.ts";
+import { databaseKindOf } from "../runtime/base/values/index.ts";
 import { unownedServer } from "./database-probes.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import { mostConnections } from "./resources/sql-common/database.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { Scheduler } from "../runtime/engine/index.ts";
-import type { Links, RosterMember } from "../runtime/link/index.ts";
+import type { Links, RosterMember } from "../runtime/net/link/index.ts";
 
 /** How often it is looked whether all replicas are gone, in milliseconds. */
 const LOOK_MS = 250;

@@ -1,10 +1,10 @@
 /** What a process asks a participant's database before it makes a new journal, or offers to take one over. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import type { ParticipantConfig } from "../runtime/config/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
+import type { ParticipantConfig } from "../runtime/host/config/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
 import { isEmpty, journalFile } from "../runtime/journal/index.ts";
-import { databaseKindOf } from "../runtime/values/index.ts";
+import { databaseKindOf } from "../runtime/base/values/index.ts";
 import { sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import { servedBeforeText, type Generation } from "./resources/sql-common/continuity.ts";

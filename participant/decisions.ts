@@ -9,7 +9,7 @@ import {
   type Decision,
   type TransactionId,
 } from "../protocols/index.ts";
-import { CoordinatorStub } from "../runtime/grpc/index.ts";
+import { CoordinatorStub } from "../runtime/net/grpc/index.ts";
 import type { Security } from "../runtime/net/index.ts";
 
 /** The part of a transaction's status that tells its decision. */

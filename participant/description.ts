@@ -2,7 +2,7 @@
 
 import type * as proto from "../proto/gen/index.ts";
 import { didOf, type TransactionId } from "../protocols/index.ts";
-import type { Metric, Sample } from "../runtime/metrics/index.ts";
+import type { Metric, Sample } from "../runtime/base/telemetry/metrics/index.ts";
 import {
   hasOutlivedCoordinator,
   KeptAnswer,
@@ -12,7 +12,7 @@ import {
   type FindRequest,
   type FoundTransaction,
   type OperatedNode,
-} from "../runtime/operator/index.ts";
+} from "../runtime/server/operator/index.ts";
 import { locksOfBranches } from "./branch-locks.ts";
 import type { ConsumerLag, Messaging } from "./messaging/messaging.ts";
 import type { OpenResource } from "./open-resource.ts";

@@ -1,8 +1,8 @@
 /** Looks at what a participant needs, without starting one and without changing its database. */
 
-import { NemconError } from "../runtime/errors/index.ts";
-import type { ParticipantConfig } from "../runtime/config/index.ts";
-import { databaseKindOf } from "../runtime/values/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
+import type { ParticipantConfig } from "../runtime/host/config/index.ts";
+import { databaseKindOf } from "../runtime/base/values/index.ts";
 import { PROBE_OWNER } from "./database-probes.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import { parameterNamesFor, sqlServerOf } from "./open-resource.ts";

@@ -5,8 +5,8 @@
 
 import type * as proto from "../proto/gen/index.ts";
 import { parseTransactionId } from "../protocols/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
-import { errorOfCall, metadataFor, ParticipantStub, RenewedStub } from "../runtime/grpc/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
+import { errorOfCall, metadataFor, ParticipantStub, RenewedStub } from "../runtime/net/grpc/index.ts";
 import type { Security } from "../runtime/net/index.ts";
 import type { ServiceError } from "@grpc/grpc-js";
 

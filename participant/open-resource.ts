@@ -2,15 +2,15 @@
 
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mysql, postgres as postgresDialect } from "../runtime/sql/index.ts";
+import { mysql, postgres as postgresDialect } from "../runtime/databases/sql/index.ts";
 import { copyName, shortageText, type Resource } from "../runtime/engine/index.ts";
-import { isError, NemconError } from "../runtime/errors/index.ts";
-import type { Log } from "../runtime/logs/index.ts";
-import type { NodeFile, NodeHost } from "../runtime/node/index.ts";
-import type { ParticipantConfig } from "../runtime/config/index.ts";
+import { isError, NemconError } from "../runtime/base/errors/index.ts";
+import type { Log } from "../runtime/base/telemetry/logs/index.ts";
+import type { NodeFile, NodeHost } from "../runtime/server/index.ts";
+import type { ParticipantConfig } from "../runtime/host/config/index.ts";
 import { journalFile } from "../runtime/journal/index.ts";
-import { dependsOnApplicationThread } from "../runtime/process/index.ts";
-import { databaseKindOf, type BranchWork } from "../runtime/values/index.ts";
+import { dependsOnApplicationThread } from "../runtime/host/process/index.ts";
+import { databaseKindOf, type BranchWork } from "../runtime/base/values/index.ts";
 import { askDecision, decisionIn } from "./decisions.ts";
 import { findLackingVotes } from "./lacking-votes.ts";
 import type { DefinedOperations } from "./operations/defined-operations.ts";

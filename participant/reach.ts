@@ -5,10 +5,10 @@
  */
 
 import { setTimeout as delay } from "node:timers/promises";
-import type { ParticipantConfig } from "../runtime/config/index.ts";
-import { reachesNode } from "../runtime/link/index.ts";
+import type { ParticipantConfig } from "../runtime/host/config/index.ts";
+import { reachesNode } from "../runtime/net/link/index.ts";
 import type { Security } from "../runtime/net/index.ts";
-import type { ReplicaReach } from "../runtime/node/index.ts";
+import type { ReplicaReach } from "../runtime/server/index.ts";
 import { hasGeneration, reachesDatabase } from "./database-probes.ts";
 import type { Generation } from "./resources/sql-common/continuity.ts";
 

@@ -2,7 +2,7 @@
 
 import type * as proto from "../proto/gen/index.ts";
 import { assert, type TransactionId } from "../protocols/index.ts";
-import { NemconError, sqlDetailsIn } from "../runtime/errors/index.ts";
+import { NemconError, sqlDetailsIn } from "../runtime/base/errors/index.ts";
 import {
   batchToProto,
   parkedPlaceFromProto,
@@ -10,11 +10,11 @@ import {
   topicsToProto,
   resultToProto,
   queryFromProto,
-} from "../service/grpc/index.ts";
-import { services } from "../runtime/grpc/index.ts";
-import { resultOfCall, type Call, type CallMethod, type CallResult } from "../runtime/link/index.ts";
-import type { Callers, OperationGroup } from "../runtime/node/index.ts";
-import type { orphanedTransactions } from "../runtime/operator/index.ts";
+} from "../runtime/api/grpc/index.ts";
+import { services } from "../runtime/net/grpc/index.ts";
+import { resultOfCall, type Call, type CallMethod, type CallResult } from "../runtime/net/link/index.ts";
+import type { Callers, OperationGroup } from "../runtime/server/index.ts";
+import type { orphanedTransactions } from "../runtime/server/operator/index.ts";
 import {
   afterTransaction,
   firstPage,
@@ -22,7 +22,7 @@ import {
   type MessageBatch,
   type OperationResult,
   type SqlOperation,
-} from "../runtime/values/index.ts";
+} from "../runtime/base/values/index.ts";
 import type { Messaging } from "./messaging/messaging.ts";
 import type { ResultLimits } from "./sql/results.ts";
 import { Refusal } from "./sql/refusal.ts";

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
 import {
   dropOwnSchema,
   isEmpty,
@@ -12,7 +12,7 @@ import {
   realFile,
   removeSideFiles,
 } from "../runtime/journal/index.ts";
-import { command } from "../runtime/text/index.ts";
+import { command } from "../runtime/base/text/index.ts";
 import { countKept } from "./tables/sqlite/waiting.ts";
 
 const BUSY_MS = 10_000;

@@ -4,7 +4,7 @@ import { basename } from "node:path";
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../protocols/index.ts";
 import type { Entry } from "../runtime/engine/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
 import {
   isEmpty,
   journalFile,

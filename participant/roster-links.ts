@@ -3,7 +3,7 @@
  * name sorts first opens the link, so that there is only one.
  */
 
-import type { RosterMember } from "../runtime/link/index.ts";
+import type { RosterMember } from "../runtime/net/link/index.ts";
 
 export interface RosterDialer {
   dial(address: string, node: string): void;

@@ -2,7 +2,7 @@
 
 import type * as proto from "../proto/gen/index.ts";
 import { missingFor, namesOf } from "../runtime/engine/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
 import {
   consoleCalls,
   handlersOf,
@@ -10,7 +10,7 @@ import {
   orphanedTransactions,
   waitingTransactions,
   type OperatedNode,
-} from "../runtime/operator/index.ts";
+} from "../runtime/server/operator/index.ts";
 import {
   checkLocalListen,
   prepareNode,
@@ -24,13 +24,13 @@ import {
   type ReplicableNode,
   type RunningNode,
   type ServeOptions,
-} from "../runtime/node/index.ts";
-import type { ConfigInputs, Faults, ParticipantConfig } from "../runtime/config/index.ts";
-import type { ControlMessage } from "../runtime/link/index.ts";
-import type { Log } from "../runtime/logs/index.ts";
-import type { HttpServices } from "../service/http/index.ts";
-import { identityOf, services, unary, type ServedService } from "../runtime/grpc/index.ts";
-import { operationsFromProto } from "../service/grpc/index.ts";
+} from "../runtime/server/index.ts";
+import type { ConfigInputs, Faults, ParticipantConfig } from "../runtime/host/config/index.ts";
+import type { ControlMessage } from "../runtime/net/link/index.ts";
+import type { Log } from "../runtime/base/telemetry/logs/index.ts";
+import type { HttpServices } from "../runtime/api/http/index.ts";
+import { identityOf, services, unary, type ServedService } from "../runtime/net/grpc/index.ts";
+import { operationsFromProto } from "../runtime/api/grpc/index.ts";
 import { CoordinatorLinks } from "./coordinator-links.ts";
 import { ParticipantDescription } from "./description.ts";
 import { whyNoNewJournal } from "./database-probes.ts";
@@ -47,7 +47,7 @@ import { ReadRequests } from "./reads.ts";
 import { DefinedOperations } from "./operations/defined-operations.ts";
 import type { OperationFunction } from "./operations/operation-functions.ts";
 import { journalOf, openResource, parameterNamesFor, type OpenResource } from "./open-resource.ts";
-import { databaseKindOf } from "../runtime/values/index.ts";
+import { databaseKindOf } from "../runtime/base/values/index.ts";
 import { openOutbox } from "./outbox/index.ts";
 import { Participant } from "./participant.ts";
 
@@ -113,7 +113,7 @@ async function httpOf(
   node: string,
   clientServices: HttpServices | null,
 ): ReturnType<NodeComponents["http"]> {
-  const { httpListener } = await import("../service/http/index.ts");
+  const { httpListener } = await import("../runtime/api/http/index.ts");
   // Others would be taken for this participant: coordinators know them by their own certificates.
   return httpListener({ ...http, role: "participant", node, services: http.isSecure ? null : clientServices });
 }

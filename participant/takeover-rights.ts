@@ -1,9 +1,9 @@
 /** Checks that a replica's login could take over: otherwise a lack would show only when the holder fails. */
 
-import type { ParticipantConfig } from "../runtime/config/index.ts";
-import { NemconError } from "../runtime/errors/index.ts";
-import type { Log } from "../runtime/logs/index.ts";
-import { databaseKindOf } from "../runtime/values/index.ts";
+import type { ParticipantConfig } from "../runtime/host/config/index.ts";
+import { NemconError } from "../runtime/base/errors/index.ts";
+import type { Log } from "../runtime/base/telemetry/logs/index.ts";
+import { databaseKindOf } from "../runtime/base/values/index.ts";
 import { hasNodeRow, unownedServer } from "./database-probes.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";
 import type { Finding } from "./resources/sql-common/server.ts";

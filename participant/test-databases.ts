@@ -1,7 +1,7 @@
 /** Keeps a database usable for clusters whose journals are temporary: those of parallel test files, and of killed runs. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import type { ParticipantConfig } from "../runtime/config/index.ts";
+import type { ParticipantConfig } from "../runtime/host/config/index.ts";
 import { unownedServer } from "./database-probes.ts";
 import { sqlServerOf } from "./open-resource.ts";
 import { ServerConnection } from "./resources/sql-common/connections.ts";

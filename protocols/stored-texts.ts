@@ -1,7 +1,7 @@
 /**
  * The texts in outcome rows and acknowledgements that nemcon reads again. They look like sentences and are a format: journals
  * and frames of released versions hold them, so no byte of them may change (test/released/stored-texts.test.ts). This is
- * the only file that writes or parses them, beside runtime/errors/sql-failure.ts for a database's codes.
+ * the only file that writes or parses them, beside runtime/base/errors/sql-failure.ts for a database's codes.
  */
 
 import type { AbortReason, Decision, NodeId, OutcomeRow, TransactionId } from "./transaction.ts";

@@ -1,5 +1,5 @@
 /**
- * `npm run spec`: runs TLC on the specifications in spec/. The results must be those in spec/expected.json: the number
+ * `npm run spec`: runs TLC on the specifications in protocols/spec/. The results must be those in protocols/spec/expected.json: the number
  * of states, the depth, and no violation; every action must happen, except those listed as idle; and each mutation must
  * lead to the violation that was planted. `-- --all` also runs the large configurations, and `-- --sample` only those of
  * CI. `-- --only NAME` runs one of them, and shows the counterexample of a mutation. If Java or TLC is missing, nothing
@@ -14,7 +14,7 @@ import { type Expected, readManifest } from "./spec/manifest.ts";
 import { count, difference } from "./spec/report.ts";
 import { AT_ONCE, type Run, runTlc } from "./spec/tlc.ts";
 
-const folder = fileURLToPath(new URL("../spec", import.meta.url));
+const folder = fileURLToPath(new URL("../protocols/spec", import.meta.url));
 const { values: options } = parseArgs({
   options: {
     only: { type: "string", multiple: true },

@@ -28,7 +28,7 @@ const fromCiOn = [
   "test/system/**/!(transactions|kill-at-random).test.ts",
   "test/released/system/**/*.test.ts",
   "test/cli/{compare,compile-cache,completion,explore,launcher,lock,messages,serve,simulate,tx}.test.ts",
-  "test/client/tickets-ahead.test.ts",
+  "test/node/client/tickets-ahead.test.ts",
   "test/conformance/{crash-points,machines}.test.ts",
   "test/integration/{caller-certificates,claims,embedded,client/join,client/last,client/submit,client/transact}.test.ts",
   "test/integration/http/{browser,console,dashboard,generated,metrics,stop}.test.ts",
@@ -40,9 +40,9 @@ const fromCiOn = [
   "test/participant/resources/sqlite/schemas/{foreign-keys,migrations}.test.ts",
   "test/participant/resources/sqlite/{conflicts,planned,promise,serializable,size,ways}.test.ts",
   "test/protocols/paxos-commit/ballots.test.ts",
-  "test/relay/at-once{,-requests}.test.ts",
+  "test/sidecar/relay/at-once{,-requests}.test.ts",
   "test/runtime/journal/{crash,damage,full-disk}.test.ts",
-  "test/runtime/{link/processes,logs/lines,process/child,shared-journal/takeovers}.test.ts",
+  "test/runtime/{net/link/processes,base/telemetry/logs/lines,host/process/child,journal/shared/takeovers}.test.ts",
   "test/tools/{soak,spec,tiers}.test.ts",
 ];
 

@@ -6,7 +6,7 @@ import { isIP, SocketAddress } from "node:net";
 import { join } from "node:path";
 import { generate } from "selfsigned";
 import { rolesIn, roleUri, type NodeRole } from "../../runtime/net/index.ts";
-import { readPemFile } from "../../runtime/text/index.ts";
+import { readPemFile } from "../../runtime/base/text/index.ts";
 
 /** Somebody who gets a certificate. */
 export interface Holder {

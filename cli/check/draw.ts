@@ -2,8 +2,8 @@
 
 import { writeFileSync } from "node:fs";
 import { eventsAbout, withViolations, type Judgement } from "../../lab/index.ts";
-import { diagramOf, diagramSvg, diagramText, type TraceEvent } from "../../trace/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { diagramOf, diagramSvg, diagramText, type TraceEvent } from "../../protocols/trace/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 
 export const diagramForms = ["text", "svg"] as const;
 export type DiagramForm = (typeof diagramForms)[number];

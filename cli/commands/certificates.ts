@@ -3,8 +3,8 @@
 import type { Command } from "commander";
 import { isAddress } from "../../runtime/net/index.ts";
 import { positive } from "../arguments.ts";
-import { usage } from "../../runtime/errors/index.ts";
-import { POOL } from "../../runtime/values/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
+import { POOL } from "../../runtime/base/values/index.ts";
 import type { Holder } from "../certificates/make.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
@@ -28,7 +28,7 @@ const NAME = /^[A-Za-z][A-Za-z0-9_-]{0,62}$/;
 async function machinesIn(
   file: string,
 ): Promise<{ readonly holders: readonly Holder[]; readonly directory: string | null }> {
-  const { loadCluster, parseAddress } = await import("../../runtime/config/index.ts");
+  const { loadCluster, parseAddress } = await import("../../runtime/host/config/index.ts");
   const { machines, certificates } = loadCluster(file);
   const holders = machines.map(({ name, address, members }) => ({
     name,
@@ -69,7 +69,7 @@ function readHosts(list: string): string[] {
 async function servedIn({ serve, hosts }: CertificatesOptions, others: readonly Holder[]): Promise<Holder[]> {
   if (serve.length === 0 && hosts.length > 0) throw usage("--hosts needs --serve.");
   if (serve.length === 0) return [];
-  const { checkServedName, SERVE_CERTIFICATE } = await import("../../runtime/config/index.ts");
+  const { checkServedName, SERVE_CERTIFICATE } = await import("../../runtime/host/config/index.ts");
   const names = serve.map(({ name }) => name);
   for (const name of names) checkServedName(name);
   const taken = others.find(({ name }) => [SERVE_CERTIFICATE, POOL, ...names].includes(name));

@@ -2,10 +2,10 @@
 
 import { Option, type Command } from "commander";
 import { judgeTrace, rules, type Judgement } from "../../lab/index.ts";
-import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import { TraceFault, TraceFiles } from "../../runtime/node/index.ts";
+import { exit, NemconError, usage } from "../../runtime/base/errors/index.ts";
+import { TraceFault, TraceFiles } from "../../runtime/server/index.ts";
 import { diagramForms, drawn, save, TransactionIds, type DiagramForm } from "../check/draw.ts";
-import type { Json } from "../../service/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { type Output, counted } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";
 /** How many violations are printed; --json has all. */

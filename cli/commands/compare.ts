@@ -14,9 +14,9 @@ import {
 } from "../../lab/compare/contenders.ts";
 import { comparedFaultNames, moments, type ComparedFaultName, type Moment } from "../../lab/compare/faults.ts";
 import { isProtocolName } from "../../protocols/index.ts";
-import { exit, suggestion, usage } from "../../runtime/errors/index.ts";
+import { exit, suggestion, usage } from "../../runtime/base/errors/index.ts";
 import { between, count } from "../arguments.ts";
-import { codeOf } from "../../runtime/process/index.ts";
+import { codeOf } from "../../runtime/host/process/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
 interface Options {

@@ -2,14 +2,14 @@
 
 import { basename } from "node:path";
 import { Option, type Command } from "commander";
-import { exit, usage } from "../../runtime/errors/index.ts";
-import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
+import { exit, usage } from "../../runtime/base/errors/index.ts";
+import { isUrl, withoutPassword } from "../../runtime/base/values/index.ts";
 import { count, port, positive } from "../arguments.ts";
 import type { DevLayout } from "../../lab/cluster/index.ts";
 import type { DemoFigures } from "../../lab/demo/index.ts";
 import { Orders } from "../../lab/demo/orders.ts";
 import { ownParticipant, type OwnParticipant } from "../../lab/cluster/own-participants.ts";
-import type { Json } from "../../service/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { counted } from "../output.ts";
 

@@ -1,15 +1,15 @@
 /** `nemcon doctor`: checks an installation, a configuration, a data directory or a journal. */
 
 import { Option, type Command } from "commander";
-import { exit, usage } from "../../runtime/errors/index.ts";
-import { roles, type Role } from "../../runtime/config/index.ts";
-import { isUrl } from "../../runtime/values/index.ts";
+import { exit, usage } from "../../runtime/base/errors/index.ts";
+import { roles, type Role } from "../../runtime/host/config/index.ts";
+import { isUrl } from "../../runtime/base/values/index.ts";
 import { verdictOf, type Check } from "../doctor/check.ts";
 import { checkConfig, checkDatabase, checkDirectory, checkMachine, damageExit } from "../doctor/data.ts";
 import { checkOutbox, checkParticipant, configFor } from "../doctor/database.ts";
 import { checkDatabaseModule, checkNode, checkPorts } from "../doctor/installation.ts";
 import { checkServed } from "../doctor/served.ts";
-import type { Json } from "../../service/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import type { Output } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";
 

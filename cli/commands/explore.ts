@@ -19,8 +19,8 @@ import {
   type SpecName,
 } from "../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
-import { exit, usage, type ExitCode } from "../../runtime/errors/index.ts";
-import { mergeTraces } from "../../trace/index.ts";
+import { exit, usage, type ExitCode } from "../../runtime/base/errors/index.ts";
+import { mergeTraces } from "../../protocols/trace/index.ts";
 import { between } from "../arguments.ts";
 import {
   budgetOrAny,
@@ -33,7 +33,7 @@ import {
   machinesOf,
 } from "../explore/machines.ts";
 import { counterexample } from "../explore/tell.ts";
-import type { Json } from "../../service/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import type { Output } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";
 

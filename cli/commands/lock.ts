@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { coordinatorOption, milliseconds, timeoutMs } from "../arguments.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
 interface LockCommandOptions {

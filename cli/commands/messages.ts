@@ -1,9 +1,9 @@
 /** `nemcon messages`: the topics of a participant, their messages, and the messages that consumers could not handle. */
 
 import { InvalidArgumentError, type Command } from "commander";
-import { limits } from "../../runtime/values/index.ts";
+import { limits } from "../../runtime/base/values/index.ts";
 import { between, coordinatorOption, position, positive } from "../arguments.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
 interface MessagesOptions {

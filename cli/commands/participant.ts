@@ -1,7 +1,7 @@
 /** `nemcon participant`: runs one participant in this process. */
 
 import type { Command } from "commander";
-import { withoutPassword } from "../../runtime/values/index.ts";
+import { withoutPassword } from "../../runtime/base/values/index.ts";
 import { serve, withConfigOptions, type ServedRole } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 

@@ -1,8 +1,8 @@
 /** `nemcon relay`: carries a topic's messages to a webhook or to NATS. */
 
 import type { Command } from "commander";
-import { exit, NemconError } from "../../runtime/errors/index.ts";
-import type { Access } from "../../relay/index.ts";
+import { exit, NemconError } from "../../runtime/base/errors/index.ts";
+import type { Access } from "../../sidecar/relay/index.ts";
 import { count, coordinatorOption, requestsAtOnce } from "../arguments.ts";
 import { withExamples, type Shell } from "../shell.ts";
 
@@ -83,9 +83,9 @@ async function run(topic: string, options: Options, shell: Shell): Promise<void>
     { RemoteCoordinator },
     { carry, defaultConsumer, openTarget, RemoteConsumer, withoutTokens },
   ] = await Promise.all([
-    import("../../client/client.ts"),
-    import("../../client/connection/coordinator.ts"),
-    import("../../relay/index.ts"),
+    import("../../node/client/client.ts"),
+    import("../../node/client/connection/coordinator.ts"),
+    import("../../sidecar/relay/index.ts"),
   ]);
   const source = { participant: at, topic };
   const note = (text: string): void => output.note(withoutTokens(text));

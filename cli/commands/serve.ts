@@ -1,9 +1,9 @@
 /** `nemcon serve`: runs all nodes of one machine in this process, on one port. */
 
 import { Option, type Command } from "commander";
-import { commonKeys, loadDatabases, readDatabases } from "../../runtime/config/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
-import { freePorts } from "../../runtime/process/index.ts";
+import { commonKeys, loadDatabases, readDatabases } from "../../runtime/host/config/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
+import { freePorts } from "../../runtime/host/process/index.ts";
 import type { RestoreOptions } from "../machine/restore.ts";
 import { waitingMessagesOption } from "../operator/waiting-messages.ts";
 import { sourcesOf, withKeyOptions } from "../serve.ts";

@@ -2,10 +2,10 @@
 
 import { parse } from "node:path";
 import { Option, type Command } from "commander";
-import { isUrl, splitAddress } from "../../runtime/values/index.ts";
-import { hasDatabase, loadSidecarConfig, type ParticipantConfig } from "../../runtime/config/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
-import { proxyDefaults, readProxy, type ProxyFlags } from "../../proxy/options.ts";
+import { isUrl, splitAddress } from "../../runtime/base/values/index.ts";
+import { hasDatabase, loadSidecarConfig, type ParticipantConfig } from "../../runtime/host/config/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
+import { proxyDefaults, readProxy, type ProxyFlags } from "../../sidecar/proxy/options.ts";
 import { bytes, milliseconds, requestsAtOnce } from "../arguments.ts";
 import { allSourcesOf, configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";

@@ -17,9 +17,9 @@ import {
   type Tally,
 } from "../../lab/index.ts";
 import { protocolNamed, protocols as shipped, type ProtocolName } from "../../protocols/index.ts";
-import { exit, usage, type ExitCode } from "../../runtime/errors/index.ts";
+import { exit, usage, type ExitCode } from "../../runtime/base/errors/index.ts";
 import { between, positive } from "../arguments.ts";
-import type { Json } from "../../service/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { type Output, counted } from "../output.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { commandFor, tellFaults, tellReplay } from "../simulate/tell.ts";

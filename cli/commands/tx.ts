@@ -2,10 +2,10 @@
 
 import { Option, type Command } from "commander";
 import { coordinatorOption, positive, requestName, timeoutMs } from "../arguments.ts";
-import { usage, NemconError } from "../../runtime/errors/index.ts";
-import { readTextFile, WrongEncoding } from "../../runtime/text/index.ts";
-import type { TransactionDocument } from "../../service/document/index.ts";
-import type { FenceOperation } from "../../runtime/values/index.ts";
+import { usage, NemconError } from "../../runtime/base/errors/index.ts";
+import { readTextFile, WrongEncoding } from "../../runtime/base/text/index.ts";
+import type { TransactionDocument } from "../../runtime/api/document/index.ts";
+import type { FenceOperation } from "../../runtime/base/values/index.ts";
 import { withExamples, withJson, type Example, type Shell } from "../shell.ts";
 import { Branches } from "../tx/branches.ts";
 
@@ -44,7 +44,7 @@ function subcommand(parent: Command, usageText: string, description: string, exa
 const actions = () => import("../tx/actions.ts");
 
 async function readDocument(file: string): Promise<TransactionDocument> {
-  const { readTransaction } = await import("../../service/document/index.ts");
+  const { readTransaction } = await import("../../runtime/api/document/index.ts");
   const name = file === "-" ? "stdin" : file;
   try {
     return readTransaction(readTextFile(file === "-" ? STDIN : file), name);

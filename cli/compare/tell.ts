@@ -19,8 +19,8 @@ import {
   type DistanceRun,
   type Contender,
 } from "../../lab/compare/index.ts";
-import { limits } from "../../runtime/values/index.ts";
-import type { Json } from "../../service/index.ts";
+import { limits } from "../../runtime/base/values/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { table, type Output } from "../output.ts";
 
 interface Judged {

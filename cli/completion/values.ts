@@ -50,7 +50,7 @@ export async function choicesCheckedLater(
     case "compare --faults":
       return nextInList((await import("../../lab/compare/faults.ts")).comparedFaultNames, typed);
     default: {
-      const { keysOf, roles } = await import("../../runtime/config/index.ts");
+      const { keysOf, roles } = await import("../../runtime/host/config/index.ts");
       const keys = roles.flatMap((role) => keysOf(role));
       return keys.find((key) => key.flag === long && description.startsWith(key.description))?.choices ?? null;
     }

@@ -1,9 +1,9 @@
 /** Looks at the database servers of the user's own participants, before `nemcon dev` starts anything. */
 
 import { examineDatabase } from "../../participant/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { STANDBYS_FIRST } from "../../runtime/text/index.ts";
-import { isUrl } from "../../runtime/values/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { STANDBYS_FIRST } from "../../runtime/base/text/index.ts";
+import { isUrl } from "../../runtime/base/values/index.ts";
 import { configFor } from "../doctor/database.ts";
 import type { OwnParticipant } from "../../lab/cluster/own-participants.ts";
 

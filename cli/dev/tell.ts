@@ -1,7 +1,7 @@
 /** What `nemcon dev` shows to people. */
 
 import type { Verdict } from "../../lab/index.ts";
-import { withoutPassword } from "../../runtime/values/index.ts";
+import { withoutPassword } from "../../runtime/base/values/index.ts";
 import { counted, table, type Output } from "../output.ts";
 import { commandName } from "../command-name.ts";
 import type { ListedBranch, DevLayout, SupervisorEvents } from "../../lab/cluster/index.ts";

@@ -1,6 +1,6 @@
 /** The results of `nemcon doctor`, one line for each check. */
 
-import { exit, NemconError, type ExitCode } from "../../runtime/errors/index.ts";
+import { exit, NemconError, type ExitCode } from "../../runtime/base/errors/index.ts";
 
 export interface Check {
   readonly name: string;

@@ -3,11 +3,11 @@
 import { accessSync, constants, existsSync, statfsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { SqliteSettings } from "../../participant/resources/sqlite/index.ts";
-import { exit, isReason, reasons, type ExitCode } from "../../runtime/errors/index.ts";
-import { loadCluster, loadConfig, type Configs, type Role } from "../../runtime/config/index.ts";
+import { exit, isReason, reasons, type ExitCode } from "../../runtime/base/errors/index.ts";
+import { loadCluster, loadConfig, type Configs, type Role } from "../../runtime/host/config/index.ts";
 import type { OwnNode } from "../../runtime/net/index.ts";
-import { readCallers } from "../../runtime/node/index.ts";
-import { isUrl } from "../../runtime/values/index.ts";
+import { readCallers } from "../../runtime/server/index.ts";
+import { isUrl } from "../../runtime/base/values/index.ts";
 import type { JournalDescription } from "../../runtime/journal/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 import { checkParticipant, checkStore } from "./database.ts";

@@ -1,8 +1,8 @@
 /** Checks the server or the application that a participant serves, its file of operations, and the store of shared journals. */
 
-import { exit } from "../../runtime/errors/index.ts";
-import { loadConfig, type Configs, type ParticipantConfig, type Role } from "../../runtime/config/index.ts";
-import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
+import { loadConfig, type Configs, type ParticipantConfig, type Role } from "../../runtime/host/config/index.ts";
+import { isUrl, withoutPassword } from "../../runtime/base/values/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 
 /** That of a participant of which nothing is said but its database and these keys. @throws NemconError CONFIG_INVALID */
@@ -70,7 +70,7 @@ export async function checkConnections(participants: readonly ParticipantConfig[
 export async function checkStore(config: Configs[Role]): Promise<readonly Check[]> {
   if (!("journal" in config) || config.journal === "") return [];
   const url = "database" in config && config.journal === "database" ? config.database : config.journal;
-  const { PostgresStore } = await import("../../runtime/shared-journal/index.ts");
+  const { PostgresStore } = await import("../../runtime/journal/shared/index.ts");
   try {
     const store = PostgresStore.at(url, config.cluster);
     return (await store.examine().finally(() => store.close())).map((detail) => warning("journal", detail));

@@ -2,9 +2,9 @@
 
 import { spawnSync } from "node:child_process";
 import { createRequire } from "node:module";
-import { troubleWithNode } from "../../runtime/errors/index.ts";
-import { formatAddress, parseAddress } from "../../runtime/config/index.ts";
-import { whyTaken } from "../../runtime/process/index.ts";
+import { troubleWithNode } from "../../runtime/base/errors/index.ts";
+import { formatAddress, parseAddress } from "../../runtime/host/config/index.ts";
+import { whyTaken } from "../../runtime/host/process/index.ts";
 import { failed, ok, warning, type Check } from "./check.ts";
 
 export function checkNode(version: string): Check {
@@ -46,6 +46,6 @@ export async function checkPort(name: string, listen: string): Promise<Check> {
   const why = await whyTaken(address);
   if (why === null) return ok(name, `${formatAddress(address)} is free`);
   if (why !== "EADDRINUSE") return failed(name, `${formatAddress(address)}: ${why}`);
-  const { describePortHolder } = await import("../../runtime/port/index.ts");
+  const { describePortHolder } = await import("../../runtime/net/port/index.ts");
   return warning(name, `${formatAddress(address)} is taken. ${describePortHolder(address.port)}`);
 }

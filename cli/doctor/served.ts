@@ -1,9 +1,9 @@
 /** Checks what `nemcon serve` would use with the same arguments. */
 
 import { existsSync } from "node:fs";
-import { loadDatabases, type CoordinatorConfig, type ParticipantConfig } from "../../runtime/config/index.ts";
-import { exit } from "../../runtime/errors/index.ts";
-import { isUrl, withoutPassword } from "../../runtime/values/index.ts";
+import { loadDatabases, type CoordinatorConfig, type ParticipantConfig } from "../../runtime/host/config/index.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
+import { isUrl, withoutPassword } from "../../runtime/base/values/index.ts";
 import { failed, ok, warning, type Check } from "./check.ts";
 import { checkDatabase } from "./data.ts";
 import { checkConnections, checkOutbox, checkParticipant } from "./database.ts";
@@ -37,7 +37,7 @@ async function checkOne(config: ParticipantConfig): Promise<readonly Check[]> {
 
 async function checkJournalDatabase({ journal, cluster }: CoordinatorConfig): Promise<readonly Check[]> {
   if (journal === "") return [];
-  const { PostgresStore } = await import("../../runtime/shared-journal/index.ts");
+  const { PostgresStore } = await import("../../runtime/journal/shared/index.ts");
   const store = PostgresStore.at(journal, cluster);
   try {
     const warnings = (await store.examine()).map((detail) => warning("journal", detail));

@@ -4,8 +4,8 @@ import { InvalidArgumentError } from "commander";
 import { loadBugs, withinBudgets, type Budget, type Budgets, type Bug, type Model } from "../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../protocols/index.ts";
 import { between } from "../arguments.ts";
-import { usage } from "../../runtime/errors/index.ts";
-import type { Json } from "../../service/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { counted } from "../output.ts";
 
 export const machineOptions: readonly (keyof Budgets)[] = [

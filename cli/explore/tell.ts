@@ -1,7 +1,7 @@
 /** What `nemcon explore` prints for people. */
 
 import type { BrokenRule } from "../../lab/index.ts";
-import { diagramOf, diagramText, mergeTraces } from "../../trace/index.ts";
+import { diagramOf, diagramText, mergeTraces } from "../../protocols/trace/index.ts";
 import { table, type Output } from "../output.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** `nemcon lock --list`: which locks are held at a participant, and by whom. */
 
-import { exit } from "../../runtime/errors/index.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";

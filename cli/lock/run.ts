@@ -1,7 +1,7 @@
 /** `nemcon lock NAME -- COMMAND`: runs a command while it holds a lock. */
 
-import { connect } from "../../client/index.ts";
-import { Child, codeOf } from "../../runtime/process/index.ts";
+import { connect } from "../../node/client/index.ts";
+import { Child, codeOf } from "../../runtime/host/process/index.ts";
 import type { Shell } from "../shell.ts";
 
 export interface LockedCommand {

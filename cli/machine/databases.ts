@@ -4,16 +4,16 @@ import { prepareCoordinator } from "../../coordinator/index.ts";
 import { connectionBudgets } from "../../participant/connection-budget.ts";
 import { checkNewJournal, lacksItsJournal } from "../../participant/database-probes.ts";
 import { prepareParticipant } from "../../participant/index.ts";
-import type { Configs, Role, ServedDatabases } from "../../runtime/config/index.ts";
-import { openLog } from "../../runtime/logs/index.ts";
+import type { Configs, Role, ServedDatabases } from "../../runtime/host/config/index.ts";
+import { openLog } from "../../runtime/base/telemetry/logs/index.ts";
 import {
   serveNodes,
   serveReplica,
   type Misconfiguration,
   type NodeComponents,
   type ServeOptions,
-} from "../../runtime/node/index.ts";
-import type { Head } from "../../runtime/shared-journal/index.ts";
+} from "../../runtime/server/index.ts";
+import type { Head } from "../../runtime/journal/shared/index.ts";
 import { runServer, type Server } from "../serve.ts";
 import type { Shell } from "../shell.ts";
 

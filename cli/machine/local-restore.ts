@@ -14,9 +14,9 @@ import {
   whyStale,
   type RestoredReport,
   type RestoreRequest,
-} from "../../recovery/index.ts";
-import type { ParticipantConfig, ServedDatabases } from "../../runtime/config/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+} from "../recovery/index.ts";
+import type { ParticipantConfig, ServedDatabases } from "../../runtime/host/config/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import {
   isEmpty,
   journalFile,
@@ -25,9 +25,9 @@ import {
   readStopped,
   type StoppedJournal,
 } from "../../runtime/journal/index.ts";
-import { openLog } from "../../runtime/logs/index.ts";
-import type { RunningPort } from "../../runtime/node/index.ts";
-import { databaseKindOf } from "../../runtime/values/index.ts";
+import { openLog } from "../../runtime/base/telemetry/logs/index.ts";
+import type { RunningPort } from "../../runtime/server/index.ts";
+import { databaseKindOf } from "../../runtime/base/values/index.ts";
 import { checkDecided, UNLISTED, type LogLine, type StoreRestoreOptions } from "./store-restore.ts";
 
 interface LocalJournal extends StoppedJournal {

@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as delay } from "node:timers/promises";
-import { withCoordinator } from "../../client/connection/coordinator.ts";
-import { using } from "../../recovery/index.ts";
+import { withCoordinator } from "../../node/client/connection/coordinator.ts";
+import { using } from "../recovery/index.ts";
 import type { RestoredJournal, RestoreProgress } from "./restore-progress.ts";
 
 /** A type and not an interface, so that it is JSON to the compiler. */

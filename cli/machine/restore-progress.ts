@@ -5,8 +5,8 @@
 
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { KnownDecision, RestoredReport, RestorePlan } from "../../recovery/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import type { KnownDecision, RestoredReport, RestorePlan } from "../recovery/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import type { JournalCopy } from "../../runtime/journal/index.ts";
 
 /** Types and not interfaces, so that they are JSON to the compiler. */

@@ -1,7 +1,7 @@
 /** What `nemcon serve --restore` tells the operator, in sentences. */
 
-import type { RestoredReport } from "../../recovery/index.ts";
-import type { ServedDatabases } from "../../runtime/config/index.ts";
+import type { RestoredReport } from "../recovery/index.ts";
+import type { ServedDatabases } from "../../runtime/host/config/index.ts";
 import { reportText as copyText, restoredText } from "../operator/report.ts";
 import { waitingLines } from "../operator/waiting-messages.ts";
 import { counted } from "../output.ts";

@@ -1,7 +1,7 @@
 /** `nemcon serve --restore`: asks the operator, restores the journals of a store or the stale local ones, and reports on each. */
 
-import type { ServedDatabases } from "../../runtime/config/index.ts";
-import { exit, NemconError } from "../../runtime/errors/index.ts";
+import type { ServedDatabases } from "../../runtime/host/config/index.ts";
+import { exit, NemconError } from "../../runtime/base/errors/index.ts";
 import { agreed } from "../operator/agree.ts";
 import type { Shell } from "../shell.ts";
 import { leftInDoubt, planLocalRestore, restoreLocally, type LocalPlan } from "./local-restore.ts";

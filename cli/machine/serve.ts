@@ -1,9 +1,9 @@
 /** Runs the nodes of a machine, as the file of its cluster describes them. */
 
-import { NemconError } from "../../runtime/errors/index.ts";
-import { loadCluster, type MachineNode } from "../../runtime/config/index.ts";
-import { openLog } from "../../runtime/logs/index.ts";
-import { serveNodes, type Misconfiguration, type PreparedNode, type ServeOptions } from "../../runtime/node/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { loadCluster, type MachineNode } from "../../runtime/host/config/index.ts";
+import { openLog } from "../../runtime/base/telemetry/logs/index.ts";
+import { serveNodes, type Misconfiguration, type PreparedNode, type ServeOptions } from "../../runtime/server/index.ts";
 import { runServer } from "../serve.ts";
 import type { Shell } from "../shell.ts";
 

@@ -8,19 +8,13 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { serveCoordinator } from "../../coordinator/index.ts";
 import { serveParticipant } from "../../participant/index.ts";
-import {
-  carryOut,
-  planRestore,
-  type KnownDecision,
-  type RestoredReport,
-  type RestorePlan,
-} from "../../recovery/index.ts";
-import type { ServedDatabases } from "../../runtime/config/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { carryOut, planRestore, type KnownDecision, type RestoredReport, type RestorePlan } from "../recovery/index.ts";
+import type { ServedDatabases } from "../../runtime/host/config/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import { isEmpty, journalFile, movedFiles, retiredIn } from "../../runtime/journal/index.ts";
-import { openLog } from "../../runtime/logs/index.ts";
-import type { RunningPort } from "../../runtime/node/index.ts";
-import { isInDirectory, moveOut, PostgresStore, readStored, type Head } from "../../runtime/shared-journal/index.ts";
+import { openLog } from "../../runtime/base/telemetry/logs/index.ts";
+import type { RunningPort } from "../../runtime/server/index.ts";
+import { isInDirectory, moveOut, PostgresStore, readStored, type Head } from "../../runtime/journal/shared/index.ts";
 import { counted } from "../output.ts";
 import { copyJournal, type JournalTarget, type JournalTargets } from "./journal-copy.ts";
 import { OpenCommits, type CheckedCommits } from "./open-commits.ts";

@@ -2,7 +2,7 @@
 
 import { createInterface } from "node:readline";
 import { openTestCluster, type ProcessOptions, type TestClusterOptions } from "../../lab/testing/fixture/cluster.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import type { Shell } from "../shell.ts";
 
 /** Prints a line whenever the cluster is fresh. It ends with its standard input, and so never outlives its test run. */

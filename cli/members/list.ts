@@ -1,8 +1,8 @@
 /** Asks a coordinator for the members, and shows them. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import { exit } from "../../runtime/errors/index.ts";
-import { call, OperatorStub } from "../../runtime/grpc/index.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
+import { call, OperatorStub } from "../../runtime/net/grpc/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 

@@ -2,8 +2,8 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { withCoordinator, type RemoteCoordinator } from "../../client/connection/coordinator.ts";
-import { NemconError, reasonForAbort, type ExitCode } from "../../runtime/errors/index.ts";
+import { withCoordinator, type RemoteCoordinator } from "../../node/client/connection/coordinator.ts";
+import { NemconError, reasonForAbort, type ExitCode } from "../../runtime/base/errors/index.ts";
 import {
   parseJson,
   type ForgetOperation,
@@ -12,8 +12,8 @@ import {
   type StoredMessage,
   type TableOperation,
   type TopicStatus,
-} from "../../runtime/values/index.ts";
-import type { Caller, Json, TransactionOutcome } from "../../service/index.ts";
+} from "../../runtime/base/values/index.ts";
+import type { Caller, Json, TransactionOutcome } from "../../runtime/api/index.ts";
 import { counted, oneLine, table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { printOutcome } from "../tx/show.ts";

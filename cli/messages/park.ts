@@ -1,10 +1,10 @@
 /** `nemcon messages --park`: sets a pending message aside, also while a worker keeps trying it. */
 
-import { withCoordinator } from "../../client/connection/coordinator.ts";
-import { usage } from "../../runtime/errors/index.ts";
-import { command } from "../../runtime/text/index.ts";
-import { ALL_LANES, type ParkedOperation } from "../../runtime/values/index.ts";
-import type { TransactionOutcome } from "../../service/index.ts";
+import { withCoordinator } from "../../node/client/connection/coordinator.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
+import { command } from "../../runtime/base/text/index.ts";
+import { ALL_LANES, type ParkedOperation } from "../../runtime/base/values/index.ts";
+import type { TransactionOutcome } from "../../runtime/api/index.ts";
 import type { Shell } from "../shell.ts";
 import { printOutcome } from "../tx/show.ts";
 import { consumerOf, readPending, submit, type MessagesAt } from "./requests.ts";

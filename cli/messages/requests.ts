@@ -1,15 +1,15 @@
 /** The requests that several actions of `nemcon messages` make. */
 
-import { withCoordinator, type RemoteCoordinator } from "../../client/connection/coordinator.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { withCoordinator, type RemoteCoordinator } from "../../node/client/connection/coordinator.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import type {
   ConsumerStatus,
   MessageBatch,
   MessagesRequest,
   TableOperation,
   TopicStatus,
-} from "../../runtime/values/index.ts";
-import type { Caller, TransactionOutcome } from "../../service/index.ts";
+} from "../../runtime/base/values/index.ts";
+import type { Caller, TransactionOutcome } from "../../runtime/api/index.ts";
 import type { Shell } from "../shell.ts";
 
 export interface MessagesAt {

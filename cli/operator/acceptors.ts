@@ -1,8 +1,8 @@
 /** The acceptors of a coordinator's transactions, as text and as JSON. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import type { NodeAddress } from "../../runtime/config/index.ts";
-import type { Json } from "../../service/index.ts";
+import type { NodeAddress } from "../../runtime/host/config/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { table } from "../output.ts";
 
 interface Listed {

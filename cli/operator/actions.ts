@@ -3,12 +3,12 @@
  * runs.
  */
 
-import { exit } from "../../runtime/errors/index.ts";
-import { readGroup } from "../../runtime/config/index.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
+import { readGroup } from "../../runtime/host/config/index.ts";
 import type { Shell } from "../shell.ts";
 import { acceptorsJson, acceptorsText, reconfigureText } from "./acceptors.ts";
 import { agreed } from "./agree.ts";
-import { using } from "../../recovery/index.ts";
+import { using } from "../recovery/index.ts";
 import { actText } from "./show.ts";
 
 export interface Act {

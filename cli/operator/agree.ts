@@ -1,7 +1,7 @@
 /** Asks the operator for a reason, and for a confirmation after the consequences were shown. */
 
 import { createInterface } from "node:readline/promises";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import type { Shell } from "../shell.ts";
 
 export interface Agreement {

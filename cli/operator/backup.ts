@@ -1,7 +1,7 @@
 /** `nemcon operator backup`: copies a node's files, and says what else a restore needs. */
 
-import { backUp, type BackupReport, type BackupRequest } from "../../recovery/index.ts";
-import { exit } from "../../runtime/errors/index.ts";
+import { backUp, type BackupReport, type BackupRequest } from "../recovery/index.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
 import { counted } from "../output.ts";
 import type { Shell } from "../shell.ts";
 

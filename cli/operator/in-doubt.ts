@@ -5,13 +5,13 @@
  */
 
 import type * as proto from "../../proto/gen/index.ts";
-import { exit, NemconError } from "../../runtime/errors/index.ts";
-import { splitPlace } from "../../runtime/grpc/index.ts";
-import type { Json } from "../../service/index.ts";
+import { exit, NemconError } from "../../runtime/base/errors/index.ts";
+import { splitPlace } from "../../runtime/net/grpc/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
-import { Operator } from "../../recovery/index.ts";
-import { duration } from "../../runtime/text/index.ts";
+import { Operator } from "../recovery/index.ts";
+import { duration } from "../../runtime/base/text/index.ts";
 import { coordinatorText } from "./show.ts";
 
 /** How long to wait for a server that another one has named: it may be stopped. */

@@ -2,13 +2,13 @@
  * `nemcon operator locks`: which transactions hold locks at a participant, since when and why, and which wait for them.
  */
 
-import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
+import { exit, NemconError, usage } from "../../runtime/base/errors/index.ts";
 import { LOCKS_HEAD, locksCells, shownLocks, type BranchEntry, type ShownLocks } from "../branch-locks.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
-import type { Json } from "../../service/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
-import { duration } from "../../runtime/text/index.ts";
+import { duration } from "../../runtime/base/text/index.ts";
 
 /** Why a branch in this state holds its locks, and what releases them. */
 const why: Readonly<Record<string, string>> = {

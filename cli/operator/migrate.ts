@@ -3,10 +3,10 @@
 import { existsSync, statSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { MigrationDrain, type MigrationObstacle } from "../../participant/resources/sqlite/migration/drain.ts";
-import { isError, NemconError, usage } from "../../runtime/errors/index.ts";
+import { isError, NemconError, usage } from "../../runtime/base/errors/index.ts";
 import { realFile } from "../../runtime/journal/index.ts";
-import { Child, codeOf } from "../../runtime/process/index.ts";
-import { databaseKindOf } from "../../runtime/values/index.ts";
+import { Child, codeOf } from "../../runtime/host/process/index.ts";
+import { databaseKindOf } from "../../runtime/base/values/index.ts";
 import type { Output } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { splitOperands } from "./migrate-operands.ts";

@@ -1,8 +1,8 @@
 /** `nemcon operator move-out`: takes a stopped node's journal from the shared store into a directory. */
 
-import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import { moveOut } from "../../runtime/shared-journal/index.ts";
-import { databaseKindOf } from "../../runtime/values/index.ts";
+import { exit, NemconError, usage } from "../../runtime/base/errors/index.ts";
+import { moveOut } from "../../runtime/journal/shared/index.ts";
+import { databaseKindOf } from "../../runtime/base/values/index.ts";
 import type { Shell } from "../shell.ts";
 
 export interface MoveOut {

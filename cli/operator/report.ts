@@ -1,7 +1,7 @@
 /** What a restored copy lacks, as JSON and as text. */
 
 import { table, counted } from "../output.ts";
-import type { CopyReport, RestoredReport, KnownDecision } from "../../recovery/index.ts";
+import type { CopyReport, RestoredReport, KnownDecision } from "../recovery/index.ts";
 import { waitingLines } from "./waiting-messages.ts";
 
 const EXTERNAL =

@@ -5,7 +5,7 @@ import { basename, dirname, resolve } from "node:path";
 import type Database from "better-sqlite3";
 import { hasExternalDatabase } from "../../participant/index.ts";
 import { resetFile, whyNoReset } from "../../participant/reset.ts";
-import { exit, usage } from "../../runtime/errors/index.ts";
+import { exit, usage } from "../../runtime/base/errors/index.ts";
 import {
   journalFile,
   lockJournal,
@@ -17,7 +17,7 @@ import {
   witnessFile,
   type JournalCopy,
 } from "../../runtime/journal/index.ts";
-import { command } from "../../runtime/text/index.ts";
+import { command } from "../../runtime/base/text/index.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
 

@@ -1,6 +1,6 @@
 /** `nemcon operator restore`: shows what a restore will do, and asks the operator. */
 
-import { exit, usage } from "../../runtime/errors/index.ts";
+import { exit, usage } from "../../runtime/base/errors/index.ts";
 import { counted } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
@@ -11,7 +11,7 @@ import {
   waitingOf,
   type RestorePlan,
   type RestoreRequest,
-} from "../../recovery/index.ts";
+} from "../recovery/index.ts";
 import { reportText, restoredText } from "./report.ts";
 import { waitingLines } from "./waiting-messages.ts";
 

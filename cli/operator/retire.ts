@@ -1,12 +1,12 @@
 /** `nemcon operator retire`: a participant never comes back, so nothing waits for it any more. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import { exit, NemconError, usage } from "../../runtime/errors/index.ts";
-import type { Json } from "../../service/index.ts";
+import { exit, NemconError, usage } from "../../runtime/base/errors/index.ts";
+import type { Json } from "../../runtime/api/index.ts";
 import { table } from "../output.ts";
 import type { Shell } from "../shell.ts";
 import { agreed } from "./agree.ts";
-import { Operator } from "../../recovery/index.ts";
+import { Operator } from "../recovery/index.ts";
 
 export interface Retire {
   readonly participant: string;

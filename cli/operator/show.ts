@@ -1,7 +1,7 @@
 /** What an operator is told of a transaction in doubt, and of the consequences of ending it manually. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import { duration, risksOf } from "../../runtime/text/index.ts";
+import { duration, risksOf } from "../../runtime/base/text/index.ts";
 import { oneLine } from "../output.ts";
 
 export function coordinatorText({ coordinator, coordinatorConnected, replacedBy }: proto.InDoubt__Output): string {

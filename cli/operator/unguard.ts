@@ -2,7 +2,7 @@
 
 import { existsSync, realpathSync } from "node:fs";
 import { removeGuards } from "../../participant/index.ts";
-import { exit, NemconError } from "../../runtime/errors/index.ts";
+import { exit, NemconError } from "../../runtime/base/errors/index.ts";
 import { checkJournalFormat, lockJournal } from "../../runtime/journal/index.ts";
 import type { Shell } from "../shell.ts";
 import { counted } from "../output.ts";

@@ -1,8 +1,8 @@
 /** How both commands that restore ask about, and report, the messages that waited in the backup. */
 
 import { Option } from "commander";
-import type { RestoredReport } from "../../recovery/index.ts";
-import { command } from "../../runtime/text/index.ts";
+import type { RestoredReport } from "../recovery/index.ts";
+import { command } from "../../runtime/base/text/index.ts";
 import { counted } from "../output.ts";
 
 export function waitingMessagesOption(): Option {

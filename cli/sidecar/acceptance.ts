@@ -6,10 +6,10 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { transactionId } from "../../protocols/index.ts";
-import type { SidecarConfig } from "../../runtime/config/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import type { SidecarConfig } from "../../runtime/host/config/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import { hostOf, portOf, troubleWithTls, type Security } from "../../runtime/net/index.ts";
-import type { Caller, TransactionService } from "../../service/index.ts";
+import type { Caller, TransactionService } from "../../runtime/api/index.ts";
 
 export interface AcceptanceOptions {
   readonly service: TransactionService;

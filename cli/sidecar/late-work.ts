@@ -1,7 +1,7 @@
 /** The application's work after its responses, for which a stop or a reload waits. php-fpm, for one, ends its workers at once. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PendingWork } from "../../runtime/values/index.ts";
+import type { PendingWork } from "../../runtime/base/values/index.ts";
 
 /** How long an application may take to end its workers after a signal. */
 const SIGNAL_MS = 500;

@@ -5,10 +5,10 @@
 
 import type { Readable, Writable } from "node:stream";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
-import type { Connected } from "../../client/connection/endpoint.ts";
-import { services, statusOf, unary, type ServedService } from "../../runtime/grpc/index.ts";
-import { checkTicket } from "../../runtime/values/index.ts";
-import { callersOf, callStreamHandler, type Method, type TransactionHandlers } from "../../service/grpc/index.ts";
+import type { Connected } from "../../node/client/connection/endpoint.ts";
+import { services, statusOf, unary, type ServedService } from "../../runtime/net/grpc/index.ts";
+import { checkTicket } from "../../runtime/base/values/index.ts";
+import { callersOf, callStreamHandler, type Method, type TransactionHandlers } from "../../runtime/api/grpc/index.ts";
 import type { Forward, Upstream } from "./upstream.ts";
 
 type ServerStream = Writable & { readonly cancelled: boolean };

@@ -1,12 +1,12 @@
 /** The port of a sidecar without a database. It serves only the application, and passes its requests on to the coordinators. */
 
-import type { SidecarConfig } from "../../runtime/config/index.ts";
-import type { ServedService } from "../../runtime/grpc/index.ts";
-import { metricsText } from "../../runtime/metrics/index.ts";
+import type { SidecarConfig } from "../../runtime/host/config/index.ts";
+import type { ServedService } from "../../runtime/net/grpc/index.ts";
+import { metricsText } from "../../runtime/base/telemetry/metrics/index.ts";
 import { ownMachine, type Security } from "../../runtime/net/index.ts";
-import { checkLocalListen, processMetrics, type WatchedProxy } from "../../runtime/node/index.ts";
-import { serve } from "../../runtime/port/index.ts";
-import type { HttpServices } from "../../service/http/index.ts";
+import { checkLocalListen, processMetrics, type WatchedProxy } from "../../runtime/server/index.ts";
+import { serve } from "../../runtime/net/port/index.ts";
+import type { HttpServices } from "../../runtime/api/http/index.ts";
 
 /** What every sidecar serves to its application. */
 export interface LocalPort {
@@ -42,7 +42,7 @@ export async function serveLocalApi(
     probes,
     isApplicationReady: () => proxy?.isReady() ?? true,
     http: async (host) => {
-      const { httpListener } = await import("../../service/http/index.ts");
+      const { httpListener } = await import("../../runtime/api/http/index.ts");
       return httpListener({
         ...host,
         role: "sidecar",

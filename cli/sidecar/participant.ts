@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { serveWithLocalServices, type ServeParticipantOptions } from "../../participant/server.ts";
-import type { ParticipantConfig } from "../../runtime/config/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import type { Log } from "../../runtime/logs/index.ts";
-import { isUrl, type PartHosts } from "../../runtime/values/index.ts";
+import type { ParticipantConfig } from "../../runtime/host/config/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import type { Log } from "../../runtime/base/telemetry/logs/index.ts";
+import { isUrl, type PartHosts } from "../../runtime/base/values/index.ts";
 import type { Shell } from "../shell.ts";
 import type { LocalApi, LocalPort } from "./local-api.ts";
 

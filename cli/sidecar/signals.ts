@@ -1,8 +1,8 @@
 /** Passes a signal to the application once the work that it could cut off has ended. */
 
-import type { ApplicationProxy } from "../../proxy/index.ts";
-import type { Log } from "../../runtime/logs/index.ts";
-import type { Child } from "../../runtime/process/index.ts";
+import type { ApplicationProxy } from "../../sidecar/proxy/index.ts";
+import type { Log } from "../../runtime/base/telemetry/logs/index.ts";
+import type { Child } from "../../runtime/host/process/index.ts";
 import type { LateWork } from "./late-work.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 

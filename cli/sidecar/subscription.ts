@@ -1,7 +1,7 @@
 /** Reads the values of `sidecar --subscribe`. */
 
-import { usage } from "../../runtime/errors/index.ts";
-import { limits } from "../../runtime/values/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
+import { limits } from "../../runtime/base/values/index.ts";
 
 export interface Subscription {
   readonly participant: string;

@@ -3,12 +3,19 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ConnectedClient } from "../../client/client.ts";
-import { grpcDial } from "../../client/connection/connection.ts";
-import { systemTime } from "../../client/time.ts";
-import { carry, openTarget, RemoteConsumer, withoutTokens, type Source, type Target } from "../../relay/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import type { Log } from "../../runtime/logs/index.ts";
+import { ConnectedClient } from "../../node/client/client.ts";
+import { grpcDial } from "../../node/client/connection/connection.ts";
+import { systemTime } from "../../node/client/time.ts";
+import {
+  carry,
+  openTarget,
+  RemoteConsumer,
+  withoutTokens,
+  type Source,
+  type Target,
+} from "../../sidecar/relay/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import type { Log } from "../../runtime/base/telemetry/logs/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
 import type { Subscription } from "./subscription.ts";
 

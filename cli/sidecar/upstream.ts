@@ -1,11 +1,11 @@
 /** Chooses the coordinator for each call that a sidecar forwards. Its application sees them all as one coordinator. */
 
 import { randomInt } from "node:crypto";
-import { grpcDial } from "../../client/connection/connection.ts";
-import { Endpoint, type Connected } from "../../client/connection/endpoint.ts";
-import { systemTime } from "../../client/time.ts";
+import { grpcDial } from "../../node/client/connection/connection.ts";
+import { Endpoint, type Connected } from "../../node/client/connection/endpoint.ts";
+import { systemTime } from "../../node/client/time.ts";
 import { parseTransactionId } from "../../protocols/index.ts";
-import { NemconError, type Reason } from "../../runtime/errors/index.ts";
+import { NemconError, type Reason } from "../../runtime/base/errors/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
 
 export type Forward<Answer> = (endpoint: Endpoint, connected: Connected) => Answer | Promise<Answer>;

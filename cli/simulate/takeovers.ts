@@ -2,7 +2,7 @@
 
 import { fromClone } from "../../lab/index.ts";
 import { runTakeoverBatch, type TakeoverTally } from "../../lab/takeovers/index.ts";
-import { exit } from "../../runtime/errors/index.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
 import { counted, type Output } from "../output.ts";
 import type { Shell } from "../shell.ts";
 

@@ -2,10 +2,10 @@
  * The subcommands of `nemcon tx`. They are a module of their own, so that gRPC is loaded only when one of them runs.
  */
 
-import { withCoordinator, type RemoteCoordinator } from "../../client/connection/coordinator.ts";
-import { exit, type ExitCode } from "../../runtime/errors/index.ts";
-import type { FenceOperation } from "../../runtime/values/index.ts";
-import type { BranchDocument, TransactionDocument } from "../../service/document/index.ts";
+import { withCoordinator, type RemoteCoordinator } from "../../node/client/connection/coordinator.ts";
+import { exit, type ExitCode } from "../../runtime/base/errors/index.ts";
+import type { FenceOperation } from "../../runtime/base/values/index.ts";
+import type { BranchDocument, TransactionDocument } from "../../runtime/api/document/index.ts";
 import {
   resultsToJson,
   statusToJson,
@@ -13,7 +13,7 @@ import {
   withResults,
   type Caller,
   type TransactionStatus,
-} from "../../service/index.ts";
+} from "../../runtime/api/index.ts";
 import type { Shell } from "../shell.ts";
 import { locksOf, locksTable } from "./locks.ts";
 import { changeText, exitOf, printOutcome, printResults, transactionTable, transactionText } from "./show.ts";

@@ -5,10 +5,10 @@
  */
 
 import type { Command } from "commander";
-import { millisecondsIn } from "../../runtime/text/index.ts";
-import type { CallOperation, MessageOperation, SqlOperation } from "../../runtime/values/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
-import type { BranchDocument } from "../../service/document/index.ts";
+import { millisecondsIn } from "../../runtime/base/text/index.ts";
+import type { CallOperation, MessageOperation, SqlOperation } from "../../runtime/base/values/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
+import type { BranchDocument } from "../../runtime/api/document/index.ts";
 
 interface Step {
   readonly participant: string;
@@ -159,7 +159,7 @@ export class Branches {
 
 /** Loads what reads JSON only for a command that has some. */
 async function withJson(operation: Step["operation"], json: string): Promise<Step["operation"]> {
-  const { readArguments, readMessage, readParameters } = await import("../../service/document/index.ts");
+  const { readArguments, readMessage, readParameters } = await import("../../runtime/api/document/index.ts");
   if (operation.kind === "call") return { ...operation, arguments: readArguments(json, "--call") };
   if (operation.kind === "sql") return { ...operation, parameters: readParameters(json, "--parameters") };
   return { ...operation, body: readMessage(json, "--send") };

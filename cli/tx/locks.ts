@@ -1,8 +1,8 @@
 /** The locks of an open transaction at each of its participants, for `nemcon tx show`. */
 
-import { NemconError } from "../../runtime/errors/index.ts";
-import type { Called } from "../../runtime/grpc/index.ts";
-import type { TransactionStatus } from "../../service/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import type { Called } from "../../runtime/net/grpc/index.ts";
+import type { TransactionStatus } from "../../runtime/api/index.ts";
 import { branchesAndLocks } from "../branch-pages.ts";
 import { LOCKS_HEAD, locksCells, NO_LOCKS, shownLocks, type ShownLocks } from "../branch-locks.ts";
 import { table } from "../output.ts";

@@ -1,8 +1,13 @@
 /** Outcomes and transactions for people, and the exit codes that they give. */
 
-import { aborts, exit, type ExitCode } from "../../runtime/errors/index.ts";
-import type { OperationResult, SqlValue } from "../../runtime/values/index.ts";
-import { outcomeToJson, type Aborted, type TransactionOutcome, type TransactionStatus } from "../../service/index.ts";
+import { aborts, exit, type ExitCode } from "../../runtime/base/errors/index.ts";
+import type { OperationResult, SqlValue } from "../../runtime/base/values/index.ts";
+import {
+  outcomeToJson,
+  type Aborted,
+  type TransactionOutcome,
+  type TransactionStatus,
+} from "../../runtime/api/index.ts";
 import { oneLine, table, type Output } from "../output.ts";
 
 /**

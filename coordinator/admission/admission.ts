@@ -5,8 +5,8 @@
  */
 
 import type { NodeId, TransactionId } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { SequenceMap } from "../../runtime/packing/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { SequenceMap } from "../../runtime/base/packing/index.ts";
 import { ConcurrencyLimit, type Slot } from "./concurrency-limit.ts";
 import { Shares } from "./shares.ts";
 

@@ -2,7 +2,7 @@
 
 import { quorumOf, type AcceptorGroup, type NodeId } from "../../protocols/index.ts";
 import { shortageText, type Clock, type Shortage } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 
 /** How long a report counts, in milliseconds. Nodes repeat it each second; the one that ends a shortage may be lost. */
 const REPORT_MS = 3_000;

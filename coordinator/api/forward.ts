@@ -2,7 +2,7 @@
 
 import type * as proto from "../../proto/gen/index.ts";
 import type { NodeId } from "../../protocols/index.ts";
-import { NemconError, sqlDetailsIn } from "../../runtime/errors/index.ts";
+import { NemconError, sqlDetailsIn } from "../../runtime/base/errors/index.ts";
 import {
   batchFromProto,
   holdingFromProto,
@@ -11,9 +11,9 @@ import {
   resultFromProto,
   queryToProto,
   topicsFromProto,
-} from "../../service/grpc/index.ts";
-import { identityOf, services, unary } from "../../runtime/grpc/index.ts";
-import type { CallMethod } from "../../runtime/link/index.ts";
+} from "../../runtime/api/grpc/index.ts";
+import { identityOf, services, unary } from "../../runtime/net/grpc/index.ts";
+import type { CallMethod } from "../../runtime/net/link/index.ts";
 import type { MessagesOptions } from "./messages.ts";
 import type { LocalOptions } from "./transactions.ts";
 import type { Coordinator } from "../coordinator.ts";

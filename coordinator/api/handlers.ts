@@ -11,9 +11,9 @@ import {
   callStreamHandler,
   transactionHandlers,
   type HandlerOptions,
-} from "../../service/grpc/index.ts";
-import { identityOf, unary } from "../../runtime/grpc/index.ts";
-import type { MessageService, TransactionService } from "../../service/index.ts";
+} from "../../runtime/api/grpc/index.ts";
+import { identityOf, unary } from "../../runtime/net/grpc/index.ts";
+import type { MessageService, TransactionService } from "../../runtime/api/index.ts";
 import { serveMessageStream } from "./message-stream.ts";
 import { LocalMessages, type MessagesOptions } from "./messages.ts";
 import type { RefusalPace } from "../admission/pace.ts";

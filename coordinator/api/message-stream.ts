@@ -3,11 +3,11 @@
 import { randomUUID } from "node:crypto";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type { Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { batchToProto } from "../../service/grpc/index.ts";
-import { statusOf } from "../../runtime/grpc/index.ts";
-import { limits, type MessageBatch, type MessagesRequest } from "../../runtime/values/index.ts";
-import type { Caller } from "../../service/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { batchToProto } from "../../runtime/api/grpc/index.ts";
+import { statusOf } from "../../runtime/net/grpc/index.ts";
+import { limits, type MessageBatch, type MessagesRequest } from "../../runtime/base/values/index.ts";
+import type { Caller } from "../../runtime/api/index.ts";
 import type { LocalMessages } from "./messages.ts";
 
 interface Request {

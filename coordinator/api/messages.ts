@@ -1,7 +1,7 @@
 /** MessageService for callers in the coordinator's own process: participants are asked over their links. */
 
 import type { Answer, NodeId } from "../../protocols/index.ts";
-import { NemconError, reasonForAbort, reasons } from "../../runtime/errors/index.ts";
+import { NemconError, reasonForAbort, reasons } from "../../runtime/base/errors/index.ts";
 import {
   ALL_LANES,
   limits,
@@ -14,8 +14,8 @@ import {
   type TableOperation,
   type TopicPage,
   type TopicStatus,
-} from "../../runtime/values/index.ts";
-import type { Caller, MessageService } from "../../service/index.ts";
+} from "../../runtime/base/values/index.ts";
+import type { Caller, MessageService } from "../../runtime/api/index.ts";
 import type { Coordinator } from "../coordinator.ts";
 import type { SubmitCall } from "../transactions/calls.ts";
 

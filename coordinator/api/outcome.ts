@@ -1,10 +1,10 @@
 /** Converts the engine's answers to outcomes for callers. Participants packed the results, which may be unreadable. */
 
 import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { UnreadableBytes } from "../../runtime/packing/index.ts";
-import { limits, unpackResults, type OperationResult } from "../../runtime/values/index.ts";
-import { aborted, unknown, type TransactionOutcome } from "../../service/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { UnreadableBytes } from "../../runtime/base/packing/index.ts";
+import { limits, unpackResults, type OperationResult } from "../../runtime/base/values/index.ts";
+import { aborted, unknown, type TransactionOutcome } from "../../runtime/api/index.ts";
 
 export const UNDECIDED = "not decided yet; ask for the outcome by the transaction's id";
 

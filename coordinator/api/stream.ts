@@ -4,19 +4,19 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import type * as proto from "../../proto/gen/index.ts";
 import type { Answer as EngineAnswer } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { statusOf } from "../../runtime/grpc/index.ts";
-import { UnreadableBytes } from "../../runtime/packing/index.ts";
-import { limits, PACKING, packResults, unpackWork } from "../../runtime/values/index.ts";
-import type { TraceContext } from "../../runtime/trace-context/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { statusOf } from "../../runtime/net/grpc/index.ts";
+import { UnreadableBytes } from "../../runtime/base/packing/index.ts";
+import { limits, PACKING, packResults, unpackWork } from "../../runtime/base/values/index.ts";
+import type { TraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";
 import {
   outcomeMessage,
   packAnswers,
   submitRequest,
   unpackSubmits,
   type TaggedAnswer,
-} from "../../service/grpc/index.ts";
-import type { Caller, TransactionService } from "../../service/index.ts";
+} from "../../runtime/api/grpc/index.ts";
+import type { Caller, TransactionService } from "../../runtime/api/index.ts";
 import type { OnOutcome } from "../transactions/enlistment.ts";
 import { StreamIds } from "../ids/stream-ids.ts";
 import { outcomeOf, sizeBytesOf, unpacked } from "./outcome.ts";

@@ -2,7 +2,7 @@
 
 import { ownerOf, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import type { Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import {
   checkTicket,
   countOperations,
@@ -13,8 +13,8 @@ import {
   type SqlOperation,
   timeOfKey,
   type TransactionKey,
-} from "../../runtime/values/index.ts";
-import type { TraceContext } from "../../runtime/trace-context/index.ts";
+} from "../../runtime/base/values/index.ts";
+import type { TraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";
 import {
   aborted,
   checkKeyHome,
@@ -38,7 +38,7 @@ import {
   type SubmitRequest,
   type TransactionService,
   type TransactionStatus,
-} from "../../service/index.ts";
+} from "../../runtime/api/index.ts";
 import { outcomeOf, resultsOf, unpacked, UNDECIDED } from "./outcome.ts";
 import type { OnOutcome } from "../transactions/enlistment.ts";
 import type { Sender } from "../transactions/calls.ts";
@@ -46,7 +46,7 @@ import type { Ending } from "../transactions/interactive-calls.ts";
 import type { KeyedSubmission } from "../transactions/keys/keyed.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
-import { LONGEST_TIMER_MS } from "../../runtime/timers/index.ts";
+import { LONGEST_TIMER_MS } from "../../runtime/base/timers/index.ts";
 
 export interface LocalOptions {
   readonly scheduler: Pick<Scheduler, "after">;

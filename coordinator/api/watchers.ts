@@ -3,8 +3,8 @@
  * too many wait, the slowest watcher is ended.
  */
 
-import { NemconError } from "../../runtime/errors/index.ts";
-import type { TransactionStatus } from "../../service/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import type { TransactionStatus } from "../../runtime/api/index.ts";
 
 /** The largest number of waiting changes of all watchers together: about 20 MiB. */
 const MOST_WAITING = 20_000;

@@ -9,7 +9,7 @@ import type { Scheduler } from "../../runtime/engine/index.ts";
 
 /** Limit for a node without a link, in milliseconds: enough to dial again, also after a quick restart. */
 export const DOWN_AFTER_MS = 1_000;
-/** The limit after this coordinator's restart: they may dial a second later (runtime/timers/backoff.ts). */
+/** The limit after this coordinator's restart: they may dial a second later (runtime/base/timers/backoff.ts). */
 export const RETURN_MS = 2_000;
 
 export class DownNodes {

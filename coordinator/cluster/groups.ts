@@ -5,7 +5,7 @@
  *
  * A transaction's id names its group. So coordinators need not agree on a configuration, since quorums must only
  * intersect within a transaction; and a coordinator that knows only the id can't use the wrong group
- * (spec/PaxosCommitGroups.tla).
+ * (protocols/spec/PaxosCommitGroups.tla).
  *
  * Journals and clients of release 55c67ae have ids that name no group. Such an id belongs to the group that was in force
  * when it was given out, which only its own coordinator knows. That one marks the range of such ids in the journal, and

@@ -6,7 +6,7 @@
 
 import { quorumOf, type NodeId } from "../../protocols/index.ts";
 import type { PeerRole } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import type { AcceptorAddress } from "./groups.ts";
 import type { LinkedNodes } from "./linked.ts";
 import type { Coordinator } from "../coordinator.ts";

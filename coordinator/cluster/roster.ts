@@ -3,7 +3,7 @@
  * is silent. So a participant's configuration names only coordinators.
  */
 
-import type { Peer, RosterMember } from "../../runtime/link/index.ts";
+import type { Peer, RosterMember } from "../../runtime/net/link/index.ts";
 import type { AcceptorAddress } from "./groups.ts";
 
 export class Roster {

@@ -1,9 +1,9 @@
 /** What to do next about one transaction, and which acts its page offers. */
 
-import { aborts } from "../../runtime/errors/index.ts";
+import { aborts } from "../../runtime/base/errors/index.ts";
 import { protocolNamed, ownerOf } from "../../protocols/index.ts";
-import { command, risksOf } from "../../runtime/text/index.ts";
-import type { ActView, ListedView, Step } from "../../service/http/index.ts";
+import { command, risksOf } from "../../runtime/base/text/index.ts";
+import type { ActView, ListedView, Step } from "../../runtime/api/http/index.ts";
 import { isSilent, type Described, type Unanswered } from "./nodes.ts";
 import { atCoordinator, type Sighting } from "./transactions.ts";
 import { databaseName, listed, placeOf, sentence, step } from "./words.ts";

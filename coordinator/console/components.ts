@@ -1,8 +1,13 @@
 /** Puts a coordinator's console together, with what the coordinator itself answers to operators. */
 
-import type { NodeHost } from "../../runtime/node/index.ts";
-import { checkReason, consoleCalls, type OperatedNode, type OperatorCalls } from "../../runtime/operator/index.ts";
-import type { ConsoleService } from "../../service/http/index.ts";
+import type { NodeHost } from "../../runtime/server/index.ts";
+import {
+  checkReason,
+  consoleCalls,
+  type OperatedNode,
+  type OperatorCalls,
+} from "../../runtime/server/operator/index.ts";
+import type { ConsoleService } from "../../runtime/api/http/index.ts";
 import type { ServedTransactions } from "../api/handlers.ts";
 import type { Coordinator } from "../coordinator.ts";
 import { ClusterConsole } from "./console.ts";

@@ -1,9 +1,9 @@
 /** The console of a coordinator: it asks the cluster under the caller's name, and passes an operator's acts on. */
 
 import { ownerOf, parseTransactionId } from "../../protocols/index.ts";
-import { NemconError, reasonForAbort } from "../../runtime/errors/index.ts";
-import type { NodeHost } from "../../runtime/node/index.ts";
-import { checkReason, type RequestOf } from "../../runtime/operator/index.ts";
+import { NemconError, reasonForAbort } from "../../runtime/base/errors/index.ts";
+import type { NodeHost } from "../../runtime/server/index.ts";
+import { checkReason, type RequestOf } from "../../runtime/server/operator/index.ts";
 import type {
   Acted,
   ClusterOverview,
@@ -16,8 +16,8 @@ import type {
   ResolveAllAct,
   TransactionAct,
   TransactionView,
-} from "../../service/http/index.ts";
-import type { Caller, MessageService, TransactionService } from "../../service/index.ts";
+} from "../../runtime/api/http/index.ts";
+import type { Caller, MessageService, TransactionService } from "../../runtime/api/index.ts";
 import { checkState } from "../transactions/pages.ts";
 import { actsOf, nextStepsOf } from "./advice.ts";
 import { unansweredBy, type ClusterNodes, type Described, type Survey, type Unanswered } from "./nodes.ts";

@@ -3,20 +3,20 @@
 import type * as proto from "../../proto/gen/index.ts";
 import { ownerOf, type TransactionId } from "../../protocols/index.ts";
 import type { Clock } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import {
   MOST_DESCRIBED,
   type DescribedRole,
   type FindRequest,
   type FoundTransaction,
   type OperatedNode,
-} from "../../runtime/operator/index.ts";
-import type { TransactionStatus } from "../../service/index.ts";
+} from "../../runtime/server/operator/index.ts";
+import type { TransactionStatus } from "../../runtime/api/index.ts";
 import type { Coordinator } from "../coordinator.ts";
 import { convoyIn } from "../convoys/outcomes.ts";
 import type { DecisionTotals } from "../transactions/decision-counts.ts";
 import { isIn } from "../transactions/pages.ts";
-import { NO_ORIGIN } from "../../runtime/values/index.ts";
+import { NO_ORIGIN } from "../../runtime/base/values/index.ts";
 
 /** The totals are noted so often, and so many notes are kept: a minute. */
 const NOTE_MS = 5_000;

@@ -5,9 +5,9 @@
 
 import { Metadata, status, type Client, type ServiceError } from "@grpc/grpc-js";
 import { ownerOf, type TransactionId } from "../../protocols/index.ts";
-import { NemconError, type Reason } from "../../runtime/errors/index.ts";
-import { errorOfCall, OperatorStub } from "../../runtime/grpc/index.ts";
-import { authorizationFor, type NodeHost } from "../../runtime/node/index.ts";
+import { NemconError, type Reason } from "../../runtime/base/errors/index.ts";
+import { errorOfCall, OperatorStub } from "../../runtime/net/grpc/index.ts";
+import { authorizationFor, type NodeHost } from "../../runtime/server/index.ts";
 import {
   answerCall,
   definitionOf,
@@ -16,8 +16,8 @@ import {
   type OperatorCalls,
   type OperatorMethod,
   type RequestOf,
-} from "../../runtime/operator/index.ts";
-import { isInDirectory } from "../../runtime/shared-journal/index.ts";
+} from "../../runtime/server/operator/index.ts";
+import { isInDirectory } from "../../runtime/journal/shared/index.ts";
 import { mayHaveGiven } from "../ids/check.ts";
 import { isServed } from "../replicas/others.ts";
 

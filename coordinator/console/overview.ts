@@ -1,9 +1,9 @@
 /** Joins the nodes' descriptions into the answer of GET /v1/cluster. */
 
-import { aborts } from "../../runtime/errors/index.ts";
-import { quantileMs } from "../../runtime/metrics/index.ts";
-import { isStuck } from "../../runtime/operator/index.ts";
-import type { ClusterOverview, ConsumerView, NodeView } from "../../service/http/index.ts";
+import { aborts } from "../../runtime/base/errors/index.ts";
+import { quantileMs } from "../../runtime/base/telemetry/metrics/index.ts";
+import { isStuck } from "../../runtime/server/operator/index.ts";
+import type { ClusterOverview, ConsumerView, NodeView } from "../../runtime/api/http/index.ts";
 import { byRole, type Described, type Survey } from "./nodes.ts";
 import { problemsOf } from "./problems.ts";
 

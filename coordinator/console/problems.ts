@@ -1,8 +1,8 @@
 /** What is wrong in a cluster, grouped by cause, and what to do about it. The gravest comes first. */
 
-import { aborts } from "../../runtime/errors/index.ts";
-import { duration, STANDBYS_FIRST } from "../../runtime/text/index.ts";
-import type { ClusterProblem, ClusterOverview, ConsumerView, Step } from "../../service/http/index.ts";
+import { aborts } from "../../runtime/base/errors/index.ts";
+import { duration, STANDBYS_FIRST } from "../../runtime/base/text/index.ts";
+import type { ClusterProblem, ClusterOverview, ConsumerView, Step } from "../../runtime/api/http/index.ts";
 import { isSilent, type Described, type Survey, type Unanswered } from "./nodes.ts";
 import { neverServed, processProblems } from "./process-problems.ts";
 import { counted, databaseName, listed, placeOf, sentence, step } from "./words.ts";

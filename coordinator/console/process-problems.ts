@@ -1,7 +1,7 @@
 /** The problems of processes, beside those of their nodes. */
 
-import { duration } from "../../runtime/text/index.ts";
-import type { ClusterProblem } from "../../service/http/index.ts";
+import { duration } from "../../runtime/base/text/index.ts";
+import type { ClusterProblem } from "../../runtime/api/http/index.ts";
 import type { Described } from "./nodes.ts";
 import { listed, sentence, step } from "./words.ts";
 

@@ -1,8 +1,8 @@
 /** Ending a transaction in doubt the same way at all its participants, by one action. */
 
-import { NemconError } from "../../runtime/errors/index.ts";
-import { risksOf } from "../../runtime/text/index.ts";
-import type { TransactionView } from "../../service/http/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { risksOf } from "../../runtime/base/text/index.ts";
+import type { TransactionView } from "../../runtime/api/http/index.ts";
 import { actsOf, DECIDED, decisionIn, inDoubtOf, silentParticipants, type Findings } from "./advice.ts";
 import type { Described } from "./nodes.ts";
 import { listed } from "./words.ts";

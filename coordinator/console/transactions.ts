@@ -1,9 +1,9 @@
 /** Joins what the nodes know of transactions: into a page of a list, and into one transaction with its branches. */
 
 import { ownerOf } from "../../protocols/index.ts";
-import { PAGE_SIZE, type AnswerOf } from "../../runtime/operator/index.ts";
-import type { BranchAtParticipant, ListedView, ListView } from "../../service/http/index.ts";
-import { diagramOf, diagramSvg, eventOf, inOrder } from "../../trace/index.ts";
+import { PAGE_SIZE, type AnswerOf } from "../../runtime/server/operator/index.ts";
+import type { BranchAtParticipant, ListedView, ListView } from "../../runtime/api/http/index.ts";
+import { diagramOf, diagramSvg, eventOf, inOrder } from "../../protocols/trace/index.ts";
 import type { Described, Unanswered } from "./nodes.ts";
 import { timeOf } from "./words.ts";
 

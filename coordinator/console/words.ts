@@ -1,7 +1,7 @@
 /** Words and commands that the console's advice shares. */
 
-import { command } from "../../runtime/text/index.ts";
-import type { Step } from "../../service/http/index.ts";
+import { command } from "../../runtime/base/text/index.ts";
+import type { Step } from "../../runtime/api/http/index.ts";
 import type { NodePlace } from "./nodes.ts";
 
 const databases: Readonly<Record<string, string>> = {

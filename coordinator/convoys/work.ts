@@ -1,7 +1,7 @@
 /** Joins the work of a convoy's members into one branch for each participant, and splits the results again. */
 
 import { assert, type BranchPlan, type NodeId, type TransactionId } from "../../protocols/index.ts";
-import { UnreadableBytes } from "../../runtime/packing/index.ts";
+import { UnreadableBytes } from "../../runtime/base/packing/index.ts";
 import {
   limits,
   packResults,
@@ -13,7 +13,7 @@ import {
   type BranchOperation,
   type BranchWork,
   type MemberKey,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 
 interface SubmittedWork {
   readonly branches: readonly BranchPlan[];

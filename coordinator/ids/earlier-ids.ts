@@ -6,7 +6,7 @@
  *
  * The participants know. Once every participant that this coordinator ever had reports no open branch of these ids,
  * none will be opened any more (participant/participant.ts), so each transaction has committed or never will. The
- * reported commits are stored here as outcomes, and all these ids are closed (protocols §E.2, spec/EarlierIds.tla).
+ * reported commits are stored here as outcomes, and all these ids are closed (protocols §E.2, protocols/spec/EarlierIds.tla).
  */
 
 import {

@@ -1,9 +1,9 @@
 /** The list of a cluster's members, and the wait for its next change. */
 
 import { hash } from "node:crypto";
-import type { Replicas } from "../../runtime/node/index.ts";
-import { shortHolder } from "../../runtime/shared-journal/index.ts";
-import type { Caller, MemberList, MemberPeer, MemberService, MembersRequest } from "../../service/index.ts";
+import type { Replicas } from "../../runtime/server/index.ts";
+import { shortHolder } from "../../runtime/journal/shared/index.ts";
+import type { Caller, MemberList, MemberPeer, MemberService, MembersRequest } from "../../runtime/api/index.ts";
 import { byRole, isSilent, type Survey } from "../console/nodes.ts";
 
 const LONGEST_WAIT_MS = 60_000;

@@ -2,15 +2,15 @@
 
 import { Metadata, status, type ClientUnaryCall } from "@grpc/grpc-js";
 import { parseTransactionId } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { CoordinatorStub, errorOfCall, metadataFor, RenewedStub } from "../../runtime/grpc/index.ts";
-import type { RosterMember } from "../../runtime/link/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { CoordinatorStub, errorOfCall, metadataFor, RenewedStub } from "../../runtime/net/grpc/index.ts";
+import type { RosterMember } from "../../runtime/net/link/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
-import { authorizationFor, type NodeHost, type Replicas } from "../../runtime/node/index.ts";
-import { isInDirectory, type WatchedHead } from "../../runtime/shared-journal/index.ts";
-import { setTraceContext } from "../../runtime/trace-context/index.ts";
-import { RemoteTransactions, type Connection, type Method } from "../../service/grpc/index.ts";
-import type { Caller, TransactionService } from "../../service/index.ts";
+import { authorizationFor, type NodeHost, type Replicas } from "../../runtime/server/index.ts";
+import { isInDirectory, type WatchedHead } from "../../runtime/journal/shared/index.ts";
+import { setTraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";
+import { RemoteTransactions, type Connection, type Method } from "../../runtime/api/grpc/index.ts";
+import type { Caller, TransactionService } from "../../runtime/api/index.ts";
 
 const AGAIN_MS = 200;
 /** What a restore adds to a node's name. */

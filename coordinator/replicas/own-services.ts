@@ -1,7 +1,7 @@
 /** The services of whichever node a replica has as its own when a request comes. */
 
-import type { NodeComponents, PresentNode } from "../../runtime/node/index.ts";
-import type { Caller } from "../../service/index.ts";
+import type { NodeComponents, PresentNode } from "../../runtime/server/index.ts";
+import type { Caller } from "../../runtime/api/index.ts";
 
 type Methods = Record<string, (caller: Caller, ...rest: unknown[]) => unknown>;
 

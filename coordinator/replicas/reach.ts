@@ -1,8 +1,8 @@
 /** What a coordinator's replica has to reach beside the store. All replicas are active, so their links tell. */
 
-import type { CoordinatorConfig } from "../../runtime/config/index.ts";
+import type { CoordinatorConfig } from "../../runtime/host/config/index.ts";
 import { namesOf } from "../../runtime/engine/index.ts";
-import type { ReplicaReach } from "../../runtime/node/index.ts";
+import type { ReplicaReach } from "../../runtime/server/index.ts";
 import type { Coordinator } from "../coordinator.ts";
 
 interface LinkedCoordinator {

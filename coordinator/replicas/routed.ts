@@ -1,7 +1,7 @@
 /** Lets any replica answer for any id: requests about another name's transactions go to the holder of that name. */
 
-import { checkTicket } from "../../runtime/values/index.ts";
-import type { TransactionService } from "../../service/index.ts";
+import { checkTicket } from "../../runtime/base/values/index.ts";
+import type { TransactionService } from "../../runtime/api/index.ts";
 
 /** @param elsewhere the service of an id's coordinator; null: `local` is asked */
 export function routed(

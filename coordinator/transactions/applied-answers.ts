@@ -6,7 +6,7 @@
 
 import type { Answer, NodeId, TransactionId } from "../../protocols/index.ts";
 import type { Engine, Scheduler } from "../../runtime/engine/index.ts";
-import type { AnswerWhen } from "../../service/index.ts";
+import type { AnswerWhen } from "../../runtime/api/index.ts";
 import { convoyIn } from "../convoys/outcomes.ts";
 import type { ResourceKinds } from "../cluster/resource-kinds.ts";
 

@@ -1,9 +1,9 @@
 /** What callers ask of a coordinator's core. */
 
 import type { AbortReason, NodeId, TransactionId } from "../../protocols/index.ts";
-import type { BranchOperation, RequestOrigin, TransactionKey } from "../../runtime/values/index.ts";
-import type { TraceContext } from "../../runtime/trace-context/index.ts";
-import type { AnswerWhen, ExecuteRequest } from "../../service/index.ts";
+import type { BranchOperation, RequestOrigin, TransactionKey } from "../../runtime/base/values/index.ts";
+import type { TraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";
+import type { AnswerWhen, ExecuteRequest } from "../../runtime/api/index.ts";
 
 export interface SubmitCall {
   /** The name of the caller, which its work carries; empty, or absent: none is known. */

@@ -2,7 +2,7 @@
 
 import { ownerOf, parseTransactionId, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import { namesOf, type Engine, type IncarnationStart } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import type { Groups } from "../cluster/groups.ts";
 import { verdictOnId } from "../ids/check.ts";
 import type { Ids } from "../ids/ids.ts";

@@ -1,7 +1,7 @@
 /** Counts the transactions that a coordinator has decided, by protocol and outcome, and how long their commits took. */
 
 import type { AbortReason, ProtocolName } from "../../protocols/index.ts";
-import { Durations, type Metric, type Sample } from "../../runtime/metrics/index.ts";
+import { Durations, type Metric, type Sample } from "../../runtime/base/telemetry/metrics/index.ts";
 
 interface OfProtocol {
   committed: number;

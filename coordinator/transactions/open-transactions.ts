@@ -16,8 +16,8 @@ import {
   type TransactionId,
 } from "../../protocols/index.ts";
 import type { Clock, Envelope, Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError, sqlDetailsIn } from "../../runtime/errors/index.ts";
-import { hasHeading, withCaller, withHeading, type TransactionKey } from "../../runtime/values/index.ts";
+import { NemconError, sqlDetailsIn } from "../../runtime/base/errors/index.ts";
+import { hasHeading, withCaller, withHeading, type TransactionKey } from "../../runtime/base/values/index.ts";
 import { Shares } from "../admission/shares.ts";
 
 const CLOSING = withHeading({ kind: "closing" });

@@ -5,8 +5,8 @@
  */
 
 import type { TransactionId } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import type { Page, TransactionStatus } from "../../service/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import type { Page, TransactionStatus } from "../../runtime/api/index.ts";
 
 export interface Listing {
   readonly open: Iterable<TransactionId>;

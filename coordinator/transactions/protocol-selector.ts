@@ -9,7 +9,7 @@ import {
   type ProtocolName,
   type TransactionId,
 } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import type { Groups } from "../cluster/groups.ts";
 
 export interface ProtocolSelectorOptions {

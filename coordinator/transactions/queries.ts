@@ -2,7 +2,7 @@
 
 import { purposeOf, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import { missingFor, type Engine } from "../../runtime/engine/index.ts";
-import type { Page, TransactionStatus } from "../../service/index.ts";
+import type { Page, TransactionStatus } from "../../runtime/api/index.ts";
 import type { RequestChecks } from "./checks.ts";
 import { convoyIn } from "../convoys/outcomes.ts";
 import { pageOf, type Listing } from "./pages.ts";

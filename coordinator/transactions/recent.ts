@@ -4,8 +4,8 @@
  */
 
 import type { NodeId, TransactionId } from "../../protocols/index.ts";
-import { SequenceMap } from "../../runtime/packing/index.ts";
-import { NO_ORIGIN, traceIdIn, type RequestOrigin } from "../../runtime/values/index.ts";
+import { SequenceMap } from "../../runtime/base/packing/index.ts";
+import { NO_ORIGIN, traceIdIn, type RequestOrigin } from "../../runtime/base/values/index.ts";
 
 export interface HeardVote {
   readonly participant: NodeId;

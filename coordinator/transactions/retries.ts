@@ -1,7 +1,7 @@
 /** Bounds how many repeated requests wait for one transaction. */
 
 import type { Answer, TransactionId } from "../../protocols/index.ts";
-import { limits } from "../../runtime/values/index.ts";
+import { limits } from "../../runtime/base/values/index.ts";
 import type { OnOutcome } from "./enlistment.ts";
 
 /** No refusal, which would say that nothing was begun. */

@@ -12,9 +12,9 @@ import {
   type TransactionId,
 } from "../../protocols/index.ts";
 import { missingFor, type Clock, type Engine, type WriteHooks } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import type { TraceContext } from "../../runtime/trace-context/index.ts";
-import type { AnswerWhen } from "../../service/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import type { TraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";
+import type { AnswerWhen } from "../../runtime/api/index.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { FullDisks } from "../admission/full-disks.ts";
 import type { DownNodes } from "../cluster/down-nodes.ts";
@@ -34,7 +34,7 @@ import { WaitingRetries } from "./retries.ts";
 import type { OpenTransaction, OpenTransactions } from "./open-transactions.ts";
 import { READ } from "./status.ts";
 
-/** Shows transactions as spans of OpenTelemetry (runtime/node/spans.ts). */
+/** Shows transactions as spans of OpenTelemetry (runtime/server/spans.ts). */
 export interface TransactionSpans {
   /** Called before anything of the transaction is sent. @returns whether it has spans, and was not left out by sampling */
   begun(transaction: TransactionId, protocol: ProtocolName, traceContext: TraceContext | undefined): boolean;

@@ -7,8 +7,8 @@ import {
   type ProtocolName,
   type TransactionId,
 } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import type { TransactionStatus } from "../../service/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import type { TransactionStatus } from "../../runtime/api/index.ts";
 import type { OpenTransaction } from "./open-transactions.ts";
 
 /** How a transaction ends that a coordinator began for itself, to read in a branch. */

@@ -19,9 +19,9 @@ import {
   type TransactionId,
 } from "../../protocols/index.ts";
 import type { Engine } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { NO_ORIGIN, originOf, withCaller } from "../../runtime/values/index.ts";
-import { traceContextIn, type TraceContext } from "../../runtime/trace-context/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { NO_ORIGIN, originOf, withCaller } from "../../runtime/base/values/index.ts";
+import { traceContextIn, type TraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { DownNodes } from "../cluster/down-nodes.ts";
 import type { Ids } from "../ids/ids.ts";

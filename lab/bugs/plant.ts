@@ -1,6 +1,6 @@
 /** All planted bugs, and the function that plants one. */
 
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import type { Protocols } from "../simulate/capabilities.ts";
 import type { RunOptions } from "../simulate/run.ts";
 import { bugsBeside } from "./beside.ts";

@@ -2,9 +2,9 @@
 
 import { MessageOrder, type TableChange } from "../../participant/tables/index.ts";
 import type { TransactionId } from "../../protocols/index.ts";
-import { isInStream } from "../../relay/positions.ts";
+import { isInStream } from "../../sidecar/relay/positions.ts";
 import type { ResourceAnswer, ResourceCall } from "../../runtime/engine/index.ts";
-import type { StoredMessage } from "../../runtime/values/index.ts";
+import type { StoredMessage } from "../../runtime/base/values/index.ts";
 import { FakeResource } from "../simulate/world/resource.ts";
 import { changedTables, type SimulatedTables, type SimulatedTopic } from "../simulate/world/tables.ts";
 import { operations, packRedo, unpacked, unpackRedo } from "../simulate/world/work.ts";

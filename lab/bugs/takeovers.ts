@@ -1,6 +1,6 @@
-/** Planted bugs of shared journals (lab/takeovers/). Those of the log and the fence have twins in spec/mutations/. */
+/** Planted bugs of shared journals (lab/takeovers/). Those of the log and the fence have twins in protocols/spec/mutations/. */
 
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import {
   SimulatedLogs,
   SimulatedServer,

@@ -1,7 +1,7 @@
 /** Selects the events of a trace that matter for some transactions, so that they can be drawn out of a large one. */
 
 import { parseTransactionId } from "../../protocols/index.ts";
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 
 /**
  * Keeps the events of these transactions, and what happened to nodes: starts, crashes, notes, and of durable rows in

@@ -2,7 +2,7 @@
  * What acceptors have accepted for one transaction, and which values are chosen by that (protocols §C.4, §C.5, §D.1-7).
  */
 
-import type { Fields } from "../../trace/index.ts";
+import type { Fields } from "../../protocols/trace/index.ts";
 
 interface Ballot {
   readonly counter: number;

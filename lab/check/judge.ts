@@ -4,7 +4,7 @@
  */
 
 import { parseTransactionId } from "../../protocols/index.ts";
-import type { EventDetails, EventHeader, TraceEvent } from "../../trace/index.ts";
+import type { EventDetails, EventHeader, TraceEvent } from "../../protocols/trace/index.ts";
 import { Ballots } from "./ballots.ts";
 import { noFacts, type Abstract, type Facts } from "./facts.ts";
 import { isRequest, meaningOf, type TracedDecision, type TracedVote } from "./meaning.ts";

@@ -3,7 +3,7 @@
  * sent twice. So judges need to know no protocol.
  */
 
-import type { Fields } from "../../trace/index.ts";
+import type { Fields } from "../../protocols/trace/index.ts";
 
 export type TracedDecision = "commit" | "abort";
 export type TracedVote = "yes" | "no" | "read-only";

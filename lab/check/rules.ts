@@ -1,4 +1,4 @@
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 
 /** The rules by which a trace is judged (protocols §D.1), with the names that violations have. */
 

@@ -1,7 +1,7 @@
 /** Lists the open branches of all participants. Each participant is asked itself, since the coordinator may be down. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import { ParticipantStub } from "../../runtime/grpc/index.ts";
+import { ParticipantStub } from "../../runtime/net/grpc/index.ts";
 import type { Member } from "./layout.ts";
 
 export interface ListedBranch {

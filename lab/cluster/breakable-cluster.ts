@@ -1,7 +1,7 @@
 /** A cluster whose servers can be stopped, suspended and cut off from the others, and whose messages can be slowed down. */
 
 import type { LinkProxies } from "./link-proxies.ts";
-import type { ServerAction, ServerView } from "../../service/http/index.ts";
+import type { ServerAction, ServerView } from "../../runtime/api/http/index.ts";
 import type { DevLayout } from "./layout.ts";
 import type { Supervisor } from "./supervisor.ts";
 

@@ -2,8 +2,8 @@
 
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
 import { createInterface } from "node:readline";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { commandFile, serverNode, sharedCompileCache } from "../../runtime/process/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { commandFile, serverNode, sharedCompileCache } from "../../runtime/host/process/index.ts";
 
 export interface Launch {
   readonly name: string;

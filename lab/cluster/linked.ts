@@ -3,7 +3,7 @@
  */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { ParticipantStub } from "../../runtime/grpc/index.ts";
+import { ParticipantStub } from "../../runtime/net/grpc/index.ts";
 import type { DevLayout } from "./layout.ts";
 
 const ANSWER_MS = 2_000;

@@ -2,9 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { withoutSecrets } from "../../runtime/text/index.ts";
-import { isUrl } from "../../runtime/values/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { withoutSecrets } from "../../runtime/base/text/index.ts";
+import { isUrl } from "../../runtime/base/values/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 
 export interface OwnParticipant {
   readonly name: string;

@@ -1,10 +1,10 @@
 /** Runs servers as child processes. Restarts them with back-off when they end, except those that are held down. */
 
 import { openSync } from "node:fs";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { Lines } from "../../runtime/logs/index.ts";
-import { signalAtTheEnd } from "../../runtime/process/index.ts";
-import { doubledMs } from "../../runtime/timers/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { Lines } from "../../runtime/base/telemetry/logs/index.ts";
+import { signalAtTheEnd } from "../../runtime/host/process/index.ts";
+import { doubledMs } from "../../runtime/base/timers/index.ts";
 import { describeExit, launch, type Launched } from "./launch.ts";
 
 export interface ServerSpec {

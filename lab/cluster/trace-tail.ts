@@ -2,7 +2,7 @@
 
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { StringDecoder } from "node:string_decoder";
-import { eventOf, type TraceEvent } from "../../trace/index.ts";
+import { eventOf, type TraceEvent } from "../../protocols/trace/index.ts";
 
 export class TraceTail {
   private readonly handle: number;

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { protocolNamed, type ProtocolName } from "../../protocols/index.ts";
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 import { TraceTail } from "../cluster/index.ts";
 import type { WantedWork } from "../index.ts";
 import type { ComparedCluster } from "./cluster.ts";

@@ -1,6 +1,6 @@
 /** How long branches were in doubt, out of a trace. */
 
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 
 /** One branch that voted yes. Times are calendar milliseconds. */
 export interface BranchTimes {

@@ -1,7 +1,7 @@
 /** Charts of a comparison as SVG: a row for each protocol, all on the same scale. Their colours are those of the page. */
 
 import type { ComparedRun } from "./run.ts";
-import { escaped } from "../../trace/index.ts";
+import { escaped } from "../../protocols/trace/index.ts";
 import { titleOf, type Contender } from "./names.ts";
 
 /** Time that a step of a curve covers, in milliseconds. */

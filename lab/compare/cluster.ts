@@ -3,7 +3,7 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { freePorts } from "../../runtime/process/index.ts";
+import { freePorts } from "../../runtime/host/process/index.ts";
 import { Processes } from "../bench/shop/pair.ts";
 import {
   LinkProxies,
@@ -17,7 +17,7 @@ import {
   traceFile,
 } from "../cluster/index.ts";
 import type { Bank } from "../index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import { journalAddresses, STORE } from "./journal-store.ts";
 import type { ClusterPlan, CompareOptions } from "./plan.ts";
 import { WatchedDatabase } from "./postgres/database.ts";

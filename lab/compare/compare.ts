@@ -9,7 +9,7 @@ import { comparedFaults } from "./faults.ts";
 import { postgresLoads, sqliteLoads } from "./loads/open.ts";
 import { measureFault, WARM_UP_MS, warmUp } from "./measure.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import { openCluster } from "./cluster.ts";
 import { checkRunnable, comparisonMs, loadMs } from "./preflight.ts";
 import type { ReportDrawing } from "./page.ts";

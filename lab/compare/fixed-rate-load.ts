@@ -4,7 +4,7 @@
  * measure nothing (coordinated omission).
  */
 
-import type { Client } from "../../client/index.ts";
+import type { Client } from "../../node/client/index.ts";
 import { answerTo, askAgain, type Answered, type Workload } from "../index.ts";
 import type { LoadJudge } from "./loads/load.ts";
 

@@ -3,8 +3,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { protocols as machines } from "../../protocols/index.ts";
-import { TraceFiles } from "../../runtime/node/index.ts";
-import { countsOf, diagramElement, diagramOf, type TraceEvent } from "../../trace/index.ts";
+import { TraceFiles } from "../../runtime/server/index.ts";
+import { countsOf, diagramElement, diagramOf, type TraceEvent } from "../../protocols/trace/index.ts";
 import { eventsAbout, judgeTrace, withViolations } from "../index.ts";
 import { BranchWatch, prepares } from "./branch-times.ts";
 import { explained, medianCost, type CommitCost, type Costs, type CountedCommit } from "./costs.ts";

@@ -3,7 +3,7 @@
  * in doubt, this includes the time before the vote.
  */
 
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 import { decides, prepares } from "./branch-times.ts";
 
 /** Times are calendar milliseconds. */

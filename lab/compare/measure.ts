@@ -1,7 +1,7 @@
 /** Runs the loads of all protocols on a cluster: to warm it up, or under one fault. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { connect } from "../../client/index.ts";
+import { connect } from "../../node/client/index.ts";
 import type { ProtocolName } from "../../protocols/index.ts";
 import type { ComparedCluster } from "./cluster.ts";
 import { momentOf, type ComparedFaultName } from "./faults.ts";

@@ -1,7 +1,7 @@
 /** Which messages Gray and Lamport count (protocols §C.8), by the kinds of this build. */
 
 import { protocolNamed, type MessageKind } from "../../protocols/index.ts";
-import type { Share, ShareOf } from "../../trace/index.ts";
+import type { Share, ShareOf } from "../../protocols/trace/index.ts";
 
 const shares: Readonly<Record<MessageKind, Share>> = {
   work: "work",

@@ -1,6 +1,6 @@
 /** The style sheet of the report. */
 
-import { palette } from "../../service/http/index.ts";
+import { palette } from "../../runtime/api/http/index.ts";
 
 export const styles = `${palette}
 a{color:var(--focus)}

@@ -4,7 +4,7 @@ import { protocols, type CostMeasure } from "../../protocols/index.ts";
 import { mainProtocols } from "./contenders.ts";
 import { comparedFaults, type ComparedFaultName, type Moment } from "./faults.ts";
 import type { ComparedRun, RunVerdict } from "./run.ts";
-import { diagramStyle, escaped } from "../../trace/index.ts";
+import { diagramStyle, escaped } from "../../protocols/trace/index.ts";
 import { commitsChart, locksChart } from "./charts.ts";
 import { doubledVotesText, type Costs } from "./costs.ts";
 import { explanationOf, type Explanation } from "./explanations.ts";

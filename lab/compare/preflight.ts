@@ -1,7 +1,7 @@
 /** What is known before a comparison starts: whether this machine can run it, and how long it takes. */
 
 import { existsSync } from "node:fs";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import { SmallDisk } from "../cluster/index.ts";
 import { SHARED_2PC } from "./contenders.ts";
 import type { ComparedFaultName } from "./faults.ts";

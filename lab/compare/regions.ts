@@ -5,11 +5,11 @@
 
 import { z } from "zod";
 import { percentile, simulatedTimes } from "../index.ts";
-import { yamlContentOf } from "../../runtime/config/index.ts";
+import { yamlContentOf } from "../../runtime/host/config/index.ts";
 import type { ProtocolName, Times } from "../../protocols/index.ts";
 import { VirtualCluster } from "../testing/cluster.ts";
 import type { SimulatedCluster } from "../testing/index.ts";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import { timeoutsText, type Circumstances } from "./situation.ts";
 import { silenceMs, type ComparedTimeouts } from "./timeouts.ts";
 import { countTotals, type TotalCosts } from "./totals.ts";

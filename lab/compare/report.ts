@@ -3,7 +3,7 @@
 import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { arch, cpus, platform } from "node:os";
 import { join, resolve } from "node:path";
-import { version } from "../../runtime/process/index.ts";
+import { version } from "../../runtime/host/process/index.ts";
 import type { Comparison } from "./compare.ts";
 import type { Moment } from "./faults.ts";
 import { pageOf } from "./page.ts";

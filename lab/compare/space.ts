@@ -2,7 +2,7 @@
 
 import { existsSync, statfsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 
 /** What the traces and databases of a transaction take, in bytes. */
 const TRANSACTION_BYTES = 16 * 1_024;

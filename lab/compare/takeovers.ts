@@ -5,7 +5,7 @@
 
 import { appendFileSync, createReadStream, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { eventOf, traceLine, type TraceEvent } from "../../trace/index.ts";
+import { eventOf, traceLine, type TraceEvent } from "../../protocols/trace/index.ts";
 
 /** @returns the files to read in its place, which are written beside it */
 export async function splitAtTakeovers(file: string): Promise<string[]> {

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { z } from "zod";
-import { clusterKeys, keysOf, loadConfig, roles, yamlContentOf } from "../../runtime/config/index.ts";
-import type { Configs, Key, Role } from "../../runtime/config/index.ts";
-import { NemconError, usage } from "../../runtime/errors/index.ts";
+import { clusterKeys, keysOf, loadConfig, roles, yamlContentOf } from "../../runtime/host/config/index.ts";
+import type { Configs, Key, Role } from "../../runtime/host/config/index.ts";
+import { NemconError, usage } from "../../runtime/base/errors/index.ts";
 
 export type ComparedTimeouts = { readonly [R in Role]: Pick<Configs[R], "times" | "links"> } & {
   /** `short`, `shipped`, or the file. */

@@ -4,7 +4,7 @@
  */
 
 import { protocols, type CountedTransaction, type ProtocolName, type TotalMeasure } from "../../protocols/index.ts";
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 import { World } from "../index.ts";
 import { decides, prepares } from "./branch-times.ts";
 import { explainedCost, type ExplainedCost, type FormulaVariables } from "./formulas.ts";

@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import type { DevLayout } from "../cluster/index.ts";
 import { databaseOf, isSchema, type OwnParticipant } from "../cluster/own-participants.ts";
 import { runSchemaFile } from "./schema-file.ts";

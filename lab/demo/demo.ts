@@ -3,7 +3,7 @@
  * the databases.
  */
 
-import { connect, NemconError, type Client } from "../../client/index.ts";
+import { connect, NemconError, type Client } from "../../node/client/index.ts";
 import type { Bank, Judge, Verdict, Workload } from "../index.ts";
 import { DevBranches, type ListedBranch, type DevLayout, type Supervisor } from "../cluster/index.ts";
 import { Load, pause, TRANSACTION_MS } from "./load.ts";

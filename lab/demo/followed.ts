@@ -1,8 +1,8 @@
 /** One transaction of the page of `nemcon dev`, as its servers tell of it: by their traces, and by their lists of branches. */
 
 import type { ProtocolName } from "../../protocols/index.ts";
-import type { BranchView } from "../../service/http/index.ts";
-import type { TraceEvent } from "../../trace/index.ts";
+import type { BranchView } from "../../runtime/api/http/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 
 export interface Decided {
   /** Who told it first. */

@@ -1,6 +1,6 @@
 /** The load of the demonstration: clients that each run one transaction after the other. */
 
-import type { Client } from "../../client/index.ts";
+import type { Client } from "../../node/client/index.ts";
 import { answerTo, askAgain, type Answered, type Judge, type Workload } from "../index.ts";
 
 export interface Clients {

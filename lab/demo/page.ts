@@ -3,11 +3,11 @@
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 import { z } from "zod";
-import { bodyOf, serveSite, serverActions, type ClusterView, type HttpSite } from "../../service/http/index.ts";
+import { bodyOf, serveSite, serverActions, type ClusterView, type HttpSite } from "../../runtime/api/http/index.ts";
 import { LinkProxies, BreakableCluster, type DevLayout, type Supervisor } from "../cluster/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { diagramStyle } from "../../trace/index.ts";
-import { freePorts, whyTaken } from "../../runtime/process/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { diagramStyle } from "../../protocols/trace/index.ts";
+import { freePorts, whyTaken } from "../../runtime/host/process/index.ts";
 import { clusterStyle } from "./page-style.ts";
 import { followedArguments, SideBySide, turnTracesOff } from "./side-by-side.ts";
 

@@ -1,7 +1,7 @@
 /** Runs a schema of SQLite: as a person writes it, or as `.dump` and `.schema` of the sqlite3 shell print it. */
 
 import type { Database } from "better-sqlite3";
-import { readTextFile } from "../../runtime/text/index.ts";
+import { readTextFile } from "../../runtime/base/text/index.ts";
 
 /** What may hold a semicolon that ends no statement. */
 const QUOTED_OR_COMMENT = /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|--[^\n]*|\/\*[^]*?(?:\*\/|$)/g;

@@ -6,12 +6,12 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { connect, TransactionAborted, type Client, type Transaction } from "../../client/index.ts";
-import type { MessageView, ProtocolView, TransferRequest } from "../../service/http/index.ts";
+import { connect, TransactionAborted, type Client, type Transaction } from "../../node/client/index.ts";
+import type { MessageView, ProtocolView, TransferRequest } from "../../runtime/api/http/index.ts";
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { TRACED_AGAIN } from "../../runtime/node/index.ts";
-import { diagramElement, diagramOf, inOrder, type TraceEvent } from "../../trace/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { TRACED_AGAIN } from "../../runtime/server/index.ts";
+import { diagramElement, diagramOf, inOrder, type TraceEvent } from "../../protocols/trace/index.ts";
 import {
   traceFile,
   TraceTail,

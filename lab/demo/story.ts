@@ -1,7 +1,7 @@
 /** What the page of `nemcon dev` says of a transaction. Each sentence follows from what the servers have done, and can do now. */
 
 import { protocols as machines, type ProtocolName } from "../../protocols/index.ts";
-import type { BranchView, ProtocolView, ServerView } from "../../service/http/index.ts";
+import type { BranchView, ProtocolView, ServerView } from "../../runtime/api/http/index.ts";
 import { isOpen, type Course, type Decided } from "./followed.ts";
 
 export function stateOf({ branches }: Course): ProtocolView["state"] {

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { collisionProbability, Fingerprint } from "./fingerprint.ts";
 import { Frontier } from "./frontier.ts";
 import { LARGEST_SIZE, Seen } from "./seen.ts";
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 import type { Picture, System } from "./system.ts";
 
 /** One state on the way to a violation, and the name of the transition that led there. The first label is "initial". */

@@ -3,7 +3,7 @@
  * machines.
  */
 
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 
 /** Describes a state for people, by names of the system's choice: `{ r1: "prepared", TM: "init" }`. */
 export type Picture = Readonly<Record<string, string>>;
@@ -36,7 +36,7 @@ export interface System<S> {
   readonly stepInvariants: Readonly<Record<string, (before: S, after: S) => boolean>>;
   picture(state: S): Picture;
   /**
-   * Turns a run into events in the format of real processes (trace/event.ts). Absent: the system has no such events.
+   * Turns a run into events in the format of real processes (protocols/trace/event.ts). Absent: the system has no such events.
    */
   events?(run: readonly { readonly label: string; readonly state: S }[]): readonly TraceEvent[];
 }

@@ -3,7 +3,7 @@
  */
 
 import { closeSync, openSync, writeSync } from "node:fs";
-import { diagramOf, diagramText, mergeTraces, type TraceEvent, traceLine } from "../../trace/index.ts";
+import { diagramOf, diagramText, mergeTraces, type TraceEvent, traceLine } from "../../protocols/trace/index.ts";
 import { loadBugs } from "../load-bugs.ts";
 import type { BrokenSchedule } from "./batch.ts";
 import type { ScheduleViolation } from "./checks/judges.ts";
@@ -13,7 +13,7 @@ import type { FaultClass, WorkloadKind } from "./schedule/scheduled.ts";
 import type { StorageKind } from "./setting.ts";
 import { shrink } from "./shrink.ts";
 import { describeSchedule } from "./schedule/story.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 
 export interface ReplayOptions {
   readonly faults: FaultClass;

@@ -4,7 +4,7 @@
  */
 
 import type { Decision, MessageKind, NodeId, TransactionId } from "../../protocols/index.ts";
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 import { judgeRest, judgeService } from "./checks/at-rest.ts";
 import { AgeRules } from "./checks/age-rules.ts";
 import { attend, endByHand } from "./actors/operator.ts";

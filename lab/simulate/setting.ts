@@ -15,9 +15,9 @@ import type {
 } from "../../runtime/engine/index.ts";
 import type { Coordinator } from "../../coordinator/coordinator.ts";
 import type { Deliveries } from "../../participant/messaging/deliveries.ts";
-import type { isInStream } from "../../relay/positions.ts";
+import type { isInStream } from "../../sidecar/relay/positions.ts";
 import type { DiskImage } from "./world/disk.ts";
-import type { TraceEvent } from "../../trace/index.ts";
+import type { TraceEvent } from "../../protocols/trace/index.ts";
 import type { Receiver } from "./world/network.ts";
 import type { Probe } from "./world/probe.ts";
 import type { FakeResource, ResourceHooks } from "./world/resource.ts";
@@ -134,7 +134,7 @@ export interface WorldOptions {
    */
   readonly randomOf?: (node: NodeId) => Random;
   /**
-   * Called with every event of the run, in the format of real processes (trace/event.ts); absent: no trace is written.
+   * Called with every event of the run, in the format of real processes (protocols/trace/event.ts); absent: no trace is written.
    */
   readonly trace?: (event: TraceEvent) => void;
   readonly times: Times;

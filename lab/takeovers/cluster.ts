@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { Coordinator } from "../../coordinator/coordinator.ts";
 import { parseTransactionId, type TransactionId } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { silentLog } from "../../runtime/logs/index.ts";
-import { Replica, type Claimed, type ReplicaReach } from "../../runtime/shared-journal/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { silentLog } from "../../runtime/base/telemetry/logs/index.ts";
+import { Replica, type Claimed, type ReplicaReach } from "../../runtime/journal/shared/index.ts";
 import { link } from "./links.ts";
 import { ReplicatedNode } from "./node.ts";
 import { SimulatedProcess } from "./process.ts";

@@ -6,7 +6,7 @@ import type { ServerConnection } from "../../participant/resources/sql-common/co
 import { Ownership } from "../../participant/resources/sql-common/ownership.ts";
 import { statement, type RunStatements, type SqlServer } from "../../participant/resources/sql-common/server.ts";
 import { assert, type Decision, type ResourceResult, type TransactionId } from "../../protocols/index.ts";
-import { packResults } from "../../runtime/values/index.ts";
+import { packResults } from "../../runtime/base/values/index.ts";
 import type { JudgedNode } from "./judges.ts";
 import type { SimulatedProcess } from "./process.ts";
 import type { SimulatedServer } from "./server.ts";

@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import type { Decision, TransactionId } from "../../protocols/index.ts";
 import type { IncarnationStart } from "../../runtime/engine/index.ts";
-import type { LogPosition } from "../../runtime/shared-journal/index.ts";
+import type { LogPosition } from "../../runtime/journal/shared/index.ts";
 
 /**
  * - told is kept: a successor's journal has every row on which an earlier holder relied when it told anybody anything.

@@ -8,7 +8,7 @@ import { ExternalResource } from "../../participant/resources/external/resource.
 import type { Answer, Message, TransactionId } from "../../protocols/index.ts";
 import type { EngineHostOptions, Envelope, JournalPosition, NodeHello } from "../../runtime/engine/index.ts";
 import { openJournal, type SqliteJournal } from "../../runtime/journal/index.ts";
-import type { Claimed, HeldNode } from "../../runtime/shared-journal/index.ts";
+import type { Claimed, HeldNode } from "../../runtime/journal/shared/index.ts";
 import { simulatedTimes } from "../index.ts";
 import { OwnedDatabase } from "./database.ts";
 import type { JudgedNode } from "./judges.ts";

@@ -1,7 +1,7 @@
 /** What clients ask for beside a row in each database: a key, a message, a lock or a fence. Each must take effect once. */
 
 import type { Answer, TransactionId } from "../../protocols/index.ts";
-import { packWork, unpackResults, withHeading, type BranchOperation } from "../../runtime/values/index.ts";
+import { packWork, unpackResults, withHeading, type BranchOperation } from "../../runtime/base/values/index.ts";
 import { REFUSED_WORK } from "./database.ts";
 import type { TakeoverScene } from "./scene.ts";
 

@@ -1,6 +1,6 @@
 /** What the parts of a simulated run share. */
 
-import type { ReplicaPorts } from "../../runtime/shared-journal/index.ts";
+import type { ReplicaPorts } from "../../runtime/journal/shared/index.ts";
 import type { SeededRandom } from "../index.ts";
 import type { Timeline } from "../simulate/world/timeline.ts";
 import type { TakeoverJudges } from "./judges.ts";

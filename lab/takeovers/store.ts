@@ -1,4 +1,4 @@
-/** The store of the logs, in memory: what the statements of runtime/shared-journal/postgres.ts do, and a standby. */
+/** The store of the logs, in memory: what the statements of runtime/journal/shared/postgres.ts do, and a standby. */
 
 import {
   ROW_BYTES,
@@ -7,7 +7,7 @@ import {
   type LogPosition,
   type LogRow,
   type ReplicaStore,
-} from "../../runtime/shared-journal/index.ts";
+} from "../../runtime/journal/shared/index.ts";
 import { SimulatedChannel, type SimulatedProcess } from "./process.ts";
 import type { TakeoverScene } from "./scene.ts";
 
@@ -123,7 +123,7 @@ export class SimulatedLogs {
     [this.standby, this.unconfirmed] = [null, []];
   }
 
-  // The three conditions of an append, as in spec/SharedLog.tla.
+  // The three conditions of an append, as in protocols/spec/SharedLog.tla.
 
   protected mayBegin(name: string): boolean {
     return !this.logs.has(name);

@@ -16,10 +16,10 @@ import {
   type Host,
 } from "../index.ts";
 import type { ProtocolName } from "../../protocols/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { diagramOf, diagramText, mergeTraces, type TraceEvent } from "../../trace/index.ts";
-import { ConnectedClient, type Client } from "../../client/client.ts";
-import { Time } from "../../client/time.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { diagramOf, diagramText, mergeTraces, type TraceEvent } from "../../protocols/trace/index.ts";
+import { ConnectedClient, type Client } from "../../node/client/client.ts";
+import { Time } from "../../node/client/time.ts";
 import {
   resultFrom,
   toSqlOperation,
@@ -27,7 +27,7 @@ import {
   type Parameters,
   type Result,
   type SqlOperation,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import type { Messaging } from "../../participant/messaging/messaging.ts";
 import { dialSimulated } from "./connection.ts";
 import { SqliteStore } from "./store.ts";

@@ -1,13 +1,13 @@
 /** Connections to the coordinators of a simulated cluster. A call ends when the coordinator's process dies. */
 
-import type { Dial } from "../../client/connection/connection.ts";
-import { DirectConnection } from "../../client/connection/direct.ts";
+import type { Dial } from "../../node/client/connection/connection.ts";
+import { DirectConnection } from "../../node/client/connection/direct.ts";
 import { serveTransactions, type TransactionsOptions } from "../../coordinator/api/handlers.ts";
 import { RefusalPace } from "../../coordinator/admission/pace.ts";
 import type { LocalOptions } from "../../coordinator/api/transactions.ts";
 import type { CoordinatorHost } from "../index.ts";
-import { services } from "../../runtime/grpc/index.ts";
-import { limits } from "../../runtime/values/index.ts";
+import { services } from "../../runtime/net/grpc/index.ts";
+import { limits } from "../../runtime/base/values/index.ts";
 
 /** What connections need from their cluster. */
 export interface ConnectionSurroundings {

@@ -1,6 +1,6 @@
 /** Runs a test of a user's code many times, and kills a node at another write each time. */
 
-import { isError } from "../../runtime/errors/index.ts";
+import { isError } from "../../runtime/base/errors/index.ts";
 import type { KilledAt, SimulatedCluster, SimulatedClusterOptions } from "./cluster.ts";
 
 type OpenCluster = (options: SimulatedClusterOptions) => Promise<SimulatedCluster>;

@@ -6,7 +6,7 @@ import {
   type Client,
   type Outcome,
   type TransactionStatus,
-} from "../../client/index.ts";
+} from "../../node/client/index.ts";
 import type { Answered, Job } from "./workload.ts";
 
 /** Runs one job. A NemconError becomes the outcome `refused`. */

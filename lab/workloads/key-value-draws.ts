@@ -3,7 +3,7 @@
  * Ramakrishnan, Sears 2010, "Benchmarking cloud serving systems with YCSB"), but each one touches several participants.
  */
 
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import { scrambled, SeededRandom, Zipfian } from "../random.ts";
 
 export type KeyDistribution = "uniform" | "zipfian" | "ascending" | "latest";

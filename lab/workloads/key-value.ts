@@ -3,7 +3,7 @@
  */
 
 import Database from "better-sqlite3";
-import type { Client, SqlStatement } from "../../client/index.ts";
+import type { Client, SqlStatement } from "../../node/client/index.ts";
 import { Draws, type Draw, type KeyValueOptions } from "./key-value-draws.ts";
 import { KeyValueJudge } from "./key-value-judge.ts";
 import { tag, TALLY_SIZE } from "./key-value-tally.ts";

@@ -2,7 +2,7 @@
  * Finds a workload by the name that users give: `smallbank`, `kv`, `kv-a` and the like, or a file that ends in .sql.
  */
 
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import { KeyValue } from "./key-value.ts";
 import { coreWorkloads } from "./key-value-draws.ts";
 import { SqlScript } from "./script/script.ts";

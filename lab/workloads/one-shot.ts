@@ -1,6 +1,6 @@
 /** A transaction whose branches are all known before it is sent, in one request. */
 
-import type { Client } from "../../client/index.ts";
+import type { Client } from "../../node/client/index.ts";
 import type { Answered, JobBranch, OneShot } from "./workload.ts";
 
 const none: Answered["deltas"] = new Map();

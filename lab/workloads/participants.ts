@@ -1,6 +1,6 @@
 /** The names of the participants on which a workload runs. */
 
-import { usage } from "../../runtime/errors/index.ts";
+import { usage } from "../../runtime/base/errors/index.ts";
 import { targetsIn } from "./script/script.ts";
 import { wrongAt } from "./script/where.ts";
 

@@ -7,7 +7,7 @@
  * databases hold.
  */
 
-import type { Client, SqlStatement, Outcome, Result, Transaction } from "../../client/index.ts";
+import type { Client, SqlStatement, Outcome, Result, Transaction } from "../../node/client/index.ts";
 import { SeededRandom, Zipfian } from "../random.ts";
 import { judge, openBooks, readBooks } from "./books.ts";
 import { oneShot } from "./one-shot.ts";

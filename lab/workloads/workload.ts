@@ -3,7 +3,7 @@
  * compares the answers with the databases.
  */
 
-import type { Client, SqlStatement, Outcome } from "../../client/index.ts";
+import type { Client, SqlStatement, Outcome } from "../../node/client/index.ts";
 
 /** A participant's database. */
 export interface Bank {

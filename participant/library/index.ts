@@ -1,4 +1,4 @@
-/** Public API, `nemcon/participant`: a participant whose operations are functions (client/README.md). */
+/** Public API, `nemcon/participant`: a participant whose operations are functions (node/client/README.md). */
 
 export {
   defineOperation,

@@ -1,6 +1,11 @@
 /** Reads a consumer's messages regardless of lanes and ahead of its cursors, for a worker that orders them by key itself. */
 
-import { ALL_LANES, type MessageBatch, type MessagesRequest, type StoredMessage } from "../../runtime/values/index.ts";
+import {
+  ALL_LANES,
+  type MessageBatch,
+  type MessagesRequest,
+  type StoredMessage,
+} from "../../runtime/base/values/index.ts";
 import type { StoredTables, StoredTopics } from "../tables/index.ts";
 import { cutAtHeldKey } from "./behind-parked.ts";
 import { hasTaken, type ConsumerState } from "./consumer-state.ts";

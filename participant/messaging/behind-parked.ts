@@ -1,6 +1,6 @@
 /** Keeps a worker from getting messages that follow a parked message of their key. */
 
-import type { MessageBatch, StoredMessage } from "../../runtime/values/index.ts";
+import type { MessageBatch, StoredMessage } from "../../runtime/base/values/index.ts";
 import { isBehindParked, type LaneMessages, type ParkedKeys } from "../tables/index.ts";
 
 /** How many messages one transaction of the coordinator parks. */

@@ -1,6 +1,6 @@
 /** What a participant keeps in memory about one consumer: its cursors, who works on its lanes, and which message fails. */
 
-import type { FailureReport, StoredMessage } from "../../runtime/values/index.ts";
+import type { FailureReport, StoredMessage } from "../../runtime/base/values/index.ts";
 import { laneOf } from "../tables/index.ts";
 
 /** Who works on a lane. */

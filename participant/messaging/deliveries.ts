@@ -6,7 +6,7 @@
 
 import { assert } from "../../protocols/index.ts";
 import type { Clock, Scheduler } from "../../runtime/engine/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
 import {
   limits,
   type ConsumerStatus,
@@ -14,7 +14,7 @@ import {
   type FreeRequest,
   type MessageBatch,
   type MessagesRequest,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import {
   parkedAhead,
   type KeyOf,

@@ -5,7 +5,7 @@
  */
 
 import type { Scheduler } from "../../runtime/engine/index.ts";
-import type { LockHolding } from "../../service/index.ts";
+import type { LockHolding } from "../../runtime/api/index.ts";
 import type { StoredTables, TableChange } from "../tables/index.ts";
 
 export interface LeaseQueueOptions {

@@ -9,7 +9,7 @@ import {
   type ParkedPlace,
   type TopicPage,
   type TopicStatus,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import { Deliveries } from "./deliveries.ts";
 import { HandledMessages, type HandledMessagesOptions } from "./handled-messages.ts";
 import { LeaseQueue } from "./lease-queue.ts";

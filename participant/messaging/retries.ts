@@ -1,6 +1,6 @@
 /** Which parked messages a worker gets again. Those of one key come in their order, and none passes one that stays parked. */
 
-import type { MessagesRequest, StoredMessage } from "../../runtime/values/index.ts";
+import type { MessagesRequest, StoredMessage } from "../../runtime/base/values/index.ts";
 import type { StoredTables } from "../tables/index.ts";
 import { hasTaken, type ConsumerState } from "./consumer-state.ts";
 

@@ -7,9 +7,9 @@
 import { randomUUID } from "node:crypto";
 import { isAsyncFunction } from "node:util/types";
 import { z } from "zod";
-import { isError, NemconError, suggestion, withoutFileFormat } from "../../runtime/errors/index.ts";
-import { yamlContentOf } from "../../runtime/config/index.ts";
-import type { OperationGroup } from "../../runtime/node/index.ts";
+import { isError, NemconError, suggestion, withoutFileFormat } from "../../runtime/base/errors/index.ts";
+import { yamlContentOf } from "../../runtime/host/config/index.ts";
+import type { OperationGroup } from "../../runtime/server/index.ts";
 import {
   mistakeInText,
   parameterToJsonText,
@@ -22,7 +22,7 @@ import {
   type PartAct,
   type SqlOperation,
   type SqlValue,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import { isMistake, runFunction, type OperationFunction } from "./operation-functions.ts";
 import { tokensOf } from "../sql/tokens.ts";
 import type {
@@ -311,7 +311,7 @@ function valueAs(type: ArgumentType, given: ParameterValue): ParameterValue {
   }
 }
 
-/** A number with more digits than a double holds comes as JSON (service/document); null: the value is none. */
+/** A number with more digits than a double holds comes as JSON (runtime/api/document); null: the value is none. */
 function digitsIn(value: ParameterValue): string | null {
   const isJson = typeof value === "object" && value !== null && "text" in value && value.type === "json";
   return isJson && /^-?\d+\.\d+$/.test(value.text) ? value.text : null;

@@ -11,7 +11,7 @@ import {
   type SqlOperation,
   type SqlStatement,
   type Value,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 
 /** What an argument of each type is in a function. An integer is a number where that is exact, otherwise a bigint. */
 interface ArgumentValues {

@@ -1,6 +1,6 @@
 /** What differs between the databases for an outbox table: its definition, its entry in the catalog, and its statements. */
 
-import type { DatabaseKind } from "../../runtime/values/index.ts";
+import type { DatabaseKind } from "../../runtime/base/values/index.ts";
 
 export type OutboxKind = Exclude<DatabaseKind, "application">;
 

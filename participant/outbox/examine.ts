@@ -1,7 +1,7 @@
 /** Looks at a participant's outbox table without starting the participant. */
 
-import type { ParticipantConfig } from "../../runtime/config/index.ts";
-import { databaseKindOf } from "../../runtime/values/index.ts";
+import type { ParticipantConfig } from "../../runtime/host/config/index.ts";
+import { databaseKindOf } from "../../runtime/base/values/index.ts";
 import { PROBE_OWNER } from "../database-probes.ts";
 import { sqlServerOf } from "../open-resource.ts";
 import { ServerConnection } from "../resources/sql-common/connections.ts";

@@ -1,9 +1,9 @@
 /** A participant's outbox, put together. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ParticipantConfig } from "../../runtime/config/index.ts";
-import type { NodeHost } from "../../runtime/node/index.ts";
-import { databaseKindOf } from "../../runtime/values/index.ts";
+import type { ParticipantConfig } from "../../runtime/host/config/index.ts";
+import type { NodeHost } from "../../runtime/server/index.ts";
+import { databaseKindOf } from "../../runtime/base/values/index.ts";
 import { linkedCoordinators, type OpenResource } from "../open-resource.ts";
 import type { DefinedOperations } from "../operations/defined-operations.ts";
 import { OutboxMover } from "./mover.ts";

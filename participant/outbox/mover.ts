@@ -3,10 +3,10 @@
  * rows and adds their messages. The mover remembers no position, so it can stop anywhere.
  */
 
-import { isError } from "../../runtime/errors/index.ts";
-import type { Log } from "../../runtime/logs/index.ts";
-import type { Metric } from "../../runtime/metrics/index.ts";
-import type { BranchOperation, SqlOperation } from "../../runtime/values/index.ts";
+import { isError } from "../../runtime/base/errors/index.ts";
+import type { Log } from "../../runtime/base/telemetry/logs/index.ts";
+import type { Metric } from "../../runtime/base/telemetry/metrics/index.ts";
+import type { BranchOperation, SqlOperation } from "../../runtime/base/values/index.ts";
 import { Backlog } from "./backlog.ts";
 import type { OutboxRestores } from "./restores.ts";
 import type { OutboxRow, OutboxTable } from "./table.ts";

@@ -1,10 +1,10 @@
 /** Transactions that a participant submits itself, as a client of the coordinators that it is linked with. */
 
 import type * as proto from "../../proto/gen/index.ts";
-import { call, CoordinatorStub } from "../../runtime/grpc/index.ts";
+import { call, CoordinatorStub } from "../../runtime/net/grpc/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
-import type { BranchOperation } from "../../runtime/values/index.ts";
-import { operationToProto, outcomeFrom } from "../../service/grpc/index.ts";
+import type { BranchOperation } from "../../runtime/base/values/index.ts";
+import { operationToProto, outcomeFrom } from "../../runtime/api/grpc/index.ts";
 
 const VOTE_MS = 30_000;
 const ANSWER_MS = VOTE_MS + 5_000;

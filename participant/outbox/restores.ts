@@ -4,7 +4,7 @@
  */
 
 import type Database from "better-sqlite3";
-import type { FenceOperation } from "../../runtime/values/index.ts";
+import type { FenceOperation } from "../../runtime/base/values/index.ts";
 import type { StoredTables } from "../tables/index.ts";
 
 const AT = "nemcon-outbox";

@@ -11,7 +11,7 @@ import {
   type OperationResult,
   type SqlOperation,
   type SqlValue,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import type { ResultLimits } from "../sql/results.ts";
 import { refusedMessage } from "../tables/index.ts";
 import { outboxDialects, type OutboxDialect, type OutboxKind, type OutboxTraits } from "./dialects.ts";

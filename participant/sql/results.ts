@@ -1,6 +1,6 @@
 /** Limits and expectations for what statements return, alike in every kind of database. */
 
-import { limits, type SqlValue } from "../../runtime/values/index.ts";
+import { limits, type SqlValue } from "../../runtime/base/values/index.ts";
 import type { DefinedStatement } from "../tables/index.ts";
 import { Refusal } from "./refusal.ts";
 

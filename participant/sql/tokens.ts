@@ -1,8 +1,8 @@
 /** SQL as tokens, by SQLite's own rules: what a statement says without asking SQLite to run it. */
 
-import { isSymbol, isWord, nameOf, sqlite, type Token } from "../../runtime/sql/index.ts";
+import { isSymbol, isWord, nameOf, sqlite, type Token } from "../../runtime/databases/sql/index.ts";
 
-export { isSymbol, isWord, nameOf, type Token } from "../../runtime/sql/index.ts";
+export { isSymbol, isWord, nameOf, type Token } from "../../runtime/databases/sql/index.ts";
 export const { tokensOf } = sqlite;
 
 /** How deep each token lies in parentheses; an opening one lies outside, a closing one too. */

@@ -11,7 +11,7 @@ import {
   type SqlOperation,
   type TransactionKey,
   type WorkHeading,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import { recalled, TableWork, usedKey } from "./operations.ts";
 import type { RefusedOperation, RowLock } from "./locked-rows.ts";
 import { BranchView, keyText, type StoredTables, type TableChange } from "./tables.ts";

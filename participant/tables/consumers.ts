@@ -18,7 +18,7 @@ import {
   type ParkedOperation,
   type StoredMessage,
   type TakeOperation,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import { DONE, rowOf, type LockedRows, type RefusedOperation } from "./locked-rows.ts";
 import type { KeyOf, ParkedKeys, StoredTables, ValuesOf } from "./tables.ts";
 import { laneOf } from "./topics.ts";

@@ -1,7 +1,7 @@
 /** What all operations on nemcon's own tables share: rows that are read and written under locks, and their results. */
 
 import type { AbortReason } from "../../protocols/index.ts";
-import type { OperationResult, SqlValue } from "../../runtime/values/index.ts";
+import type { OperationResult, SqlValue } from "../../runtime/base/values/index.ts";
 import { keyText, type BranchView, type KeyOf, type OwnTableName, type TableChange, type ValuesOf } from "./tables.ts";
 
 /** A lock on a row, which may not exist yet. Many branches may share a row that they only read. */

@@ -12,7 +12,7 @@ import {
   type OperationResult,
   type TableOperation,
   type TransactionKey,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import { ConsumerWork } from "./consumers.ts";
 import { DONE, LockedRows, rowOf, type RefusedOperation, type RowLock } from "./locked-rows.ts";
 import { keyText, type TableChange, type ValuesOf } from "./tables.ts";

@@ -1,6 +1,6 @@
 /** Changes of nemcon's own tables as bytes, for the prepare record. */
 
-import { type Reader, UnreadableBytes, type Writer } from "../../runtime/packing/index.ts";
+import { type Reader, UnreadableBytes, type Writer } from "../../runtime/base/packing/index.ts";
 import { ownTables, type Columns, type OwnTableName, type TableChange } from "./tables.ts";
 
 /** The first byte of a change: the table. A new table gets a new number. */

@@ -3,7 +3,7 @@
  * same transaction as the application's tables.
  */
 
-import type { ConsumerLane, StoredMessage } from "../../runtime/values/index.ts";
+import type { ConsumerLane, StoredMessage } from "../../runtime/base/values/index.ts";
 import { laneOf } from "./topics.ts";
 
 /**

@@ -1,6 +1,6 @@
 /** Reading topics: which messages belong to a lane, whatever database holds them. */
 
-import type { ConsumerLane, StoredMessage } from "../../runtime/values/index.ts";
+import type { ConsumerLane, StoredMessage } from "../../runtime/base/values/index.ts";
 
 /** A part of a consumer's lane. */
 export interface LaneMessages {

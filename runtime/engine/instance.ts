@@ -2,7 +2,7 @@
 
 import type { LogRecord, ProtocolName, Timer, TransactionId } from "../../protocols/index.ts";
 import type { PeerRole, SeenJournal } from "./entry.ts";
-import { WheelTimer } from "../timers/index.ts";
+import { WheelTimer } from "../base/timers/index.ts";
 
 /** A live transaction: the state of its machine, and its records in the journal. */
 export interface Instance {

@@ -4,7 +4,7 @@
  */
 
 import { assert, protocols, type AbortReason, type BallotValue, type Decision } from "../../protocols/index.ts";
-import { numbered } from "../packing/index.ts";
+import { numbered } from "../base/packing/index.ts";
 import type { PeerRole } from "./entry.ts";
 
 export const protocolNumbers = numbered(numbersOf(protocols));

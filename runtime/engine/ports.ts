@@ -13,7 +13,7 @@ import type {
   Step,
   TransactionId,
 } from "../../protocols/index.ts";
-import type { TraceContext } from "../trace-context/index.ts";
+import type { TraceContext } from "../base/telemetry/trace-context/index.ts";
 import type { Entry, StoredOutcome } from "./entry.ts";
 import type { Shortage } from "./shortage.ts";
 
@@ -146,7 +146,7 @@ export interface Envelope {
   readonly began?: number | undefined;
   /** The sender's Lamport clock; set only if the sender writes a trace (tracer.ts). */
   readonly stamp?: number | undefined;
-  /** The trace context of what the message begins; set only if the transaction is sampled (runtime/node/spans.ts). */
+  /** The trace context of what the message begins; set only if the transaction is sampled (runtime/server/spans.ts). */
   readonly traceContext?: TraceContext | undefined;
 }
 

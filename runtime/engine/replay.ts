@@ -1,7 +1,7 @@
 /** Rebuilds an engine's state from the entries of its journal. */
 
 import { unreachable, type TransactionId } from "../../protocols/index.ts";
-import type { SequenceMap } from "../packing/index.ts";
+import type { SequenceMap } from "../base/packing/index.ts";
 import type { ClusterRegistry } from "./cluster/registry.ts";
 import type { Entry } from "./entry.ts";
 import type { Instance } from "./instance.ts";

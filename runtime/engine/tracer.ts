@@ -1,11 +1,11 @@
 /**
- * Writes what an engine does as events of a trace (trace/event.ts). Each event has a Lamport timestamp, and each
+ * Writes what an engine does as events of a trace (protocols/trace/event.ts). Each event has a Lamport timestamp, and each
  * message carries its sender's, so that traces of several processes can be merged. Without a tracer none of this code
  * runs.
  */
 
 import type { LogRecord, Message, NodeId, ProtocolName, Step, TransactionId } from "../../protocols/index.ts";
-import type { Fields, EventDetails, TraceEvent } from "../../trace/index.ts";
+import type { Fields, EventDetails, TraceEvent } from "../../protocols/trace/index.ts";
 import type { Clock, Envelope, Journal, Network, Observer } from "./ports.ts";
 
 export interface TracerOptions {

@@ -7,7 +7,7 @@
  *   varint   sequence, incarnation, chain (the checksum of the row before, or the log's origin)
  *   entries, one after the other, until the end
  *
- * Names of nodes and the prefixes of ids are written once a row, as in frames (runtime/packing/names-and-ids.ts).
+ * Names of nodes and the prefixes of ids are written once a row, as in frames (runtime/base/packing/names-and-ids.ts).
  *
  * The tags of entries: 1 is a protocol's record; 2 and 3 a finished transaction, with or without its outcome; 4 a
  * watermark with its exceptions; 5 drops the outcomes up to an id; 6 and 9 are a peer's journal position when it
@@ -36,7 +36,7 @@ import {
   type Entry,
   type GroupEntry,
 } from "../engine/index.ts";
-import { FrameReader, FrameWriter, numbered, Reader, UnreadableBytes } from "../packing/index.ts";
+import { FrameReader, FrameWriter, numbered, Reader, UnreadableBytes } from "../base/packing/index.ts";
 
 /**
  * The newest format. 3 adds an entry, 4 the reason NOT_JOINED, and 5 the entry and the record of convoys. Only rows that

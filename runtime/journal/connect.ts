@@ -1,7 +1,7 @@
 /** Opens a SQLite database with the settings that a journal needs. */
 
 import Database from "better-sqlite3";
-import { troubleWithNode } from "../errors/index.ts";
+import { troubleWithNode } from "../base/errors/index.ts";
 import { isBusy, messageOf, journalRefusedError } from "./errors.ts";
 
 // Every module that opens a database imports this file first, so that an unsuitable Node.js is reported here.

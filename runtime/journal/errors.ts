@@ -1,6 +1,6 @@
 /** The errors of a journal. Each message says what happened, why, and what to do. */
 
-import { isError, NemconError, newerFormatText, type Reason } from "../errors/index.ts";
+import { isError, NemconError, newerFormatText, type Reason } from "../base/errors/index.ts";
 
 /** The fields of SQLite's errors that are used here. */
 export interface SqliteTrouble extends Error {

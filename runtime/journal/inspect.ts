@@ -6,8 +6,8 @@ import type Database from "better-sqlite3";
 
 import type { NodeId } from "../../protocols/index.ts";
 import type { Entry } from "../engine/index.ts";
-import { NemconError } from "../errors/index.ts";
-import { UnreadableBytes } from "../packing/index.ts";
+import { NemconError } from "../base/errors/index.ts";
+import { UnreadableBytes } from "../base/packing/index.ts";
 import { checksumOf, isWhole, readEntries, readHeader } from "./codec.ts";
 import { realFile } from "./directory.ts";
 import { droppedTablesText, messageOf, journalRefusedError } from "./errors.ts";

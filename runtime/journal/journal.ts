@@ -13,9 +13,9 @@ import type {
   TurnWrite,
 } from "../engine/index.ts";
 import { CLOSING_WAIT_MS, lockRetryMs } from "../engine/index.ts";
-import { NemconError } from "../errors/index.ts";
-import { Durations } from "../metrics/index.ts";
-import { busyTimeoutMs, withBusyTimeout } from "../write-turns/index.ts";
+import { NemconError } from "../base/errors/index.ts";
+import { Durations } from "../base/telemetry/metrics/index.ts";
+import { busyTimeoutMs, withBusyTimeout } from "../databases/write-turns/index.ts";
 import { SqliteArchive } from "./archive.ts";
 import { BackgroundSync } from "./background-sync.ts";
 import { readEntries, readHeader, RowWriter } from "./codec.ts";
@@ -77,7 +77,7 @@ export interface Hooks {
   onForcedWrite(count: number, sequence: number): void;
 }
 
-/** Keeps what is written to a journal's file on other machines (runtime/shared-journal/holder.ts). */
+/** Keeps what is written to a journal's file on other machines (runtime/journal/shared/holder.ts). */
 export interface Replication extends LaterJournal {
   /** How long writes took to become durable. */
   readonly commitTimes: Durations;

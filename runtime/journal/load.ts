@@ -7,9 +7,9 @@ import { existsSync, statSync } from "node:fs";
 
 import Database from "better-sqlite3";
 
-import { NemconError, WRITTEN_BY_NEWER } from "../errors/index.ts";
+import { NemconError, WRITTEN_BY_NEWER } from "../base/errors/index.ts";
 import type { Entry, LiveEntries } from "../engine/index.ts";
-import { UnreadableBytes } from "../packing/index.ts";
+import { UnreadableBytes } from "../base/packing/index.ts";
 import { hasArchive } from "./archive.ts";
 import { formatOf, isWhole, readEntries, ROW_FORMAT } from "./codec.ts";
 import {

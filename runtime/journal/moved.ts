@@ -1,4 +1,4 @@
-/** What a journal needs to move between a directory and a shared store (runtime/shared-journal/). */
+/** What a journal needs to move between a directory and a shared store (runtime/journal/shared/). */
 
 import { closeSync, existsSync, fsyncSync, openSync, rmSync } from "node:fs";
 import { assert } from "../../protocols/index.ts";

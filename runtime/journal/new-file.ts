@@ -16,7 +16,7 @@ import {
 import { dirname, join, sep } from "node:path";
 
 import { inMiB } from "../engine/index.ts";
-import { isError, usage } from "../errors/index.ts";
+import { isError, usage } from "../base/errors/index.ts";
 import { makeDirectory, syncDirectory } from "./directory.ts";
 import { isFull, isSqliteTrouble, journalRefusedError, messageOf } from "./errors.ts";
 

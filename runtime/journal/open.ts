@@ -7,7 +7,7 @@ import type Database from "better-sqlite3";
 
 import { assert, type NodeId } from "../../protocols/index.ts";
 import { inMiB, type Succession } from "../engine/index.ts";
-import { NemconError } from "../errors/index.ts";
+import { NemconError } from "../base/errors/index.ts";
 import { BUSY_TRIES, connect } from "./connect.ts";
 import { makeDirectory, realFile } from "./directory.ts";
 import { isBusy, isFull, messageOf, noSpaceToStart, journalRefusedError, writeFailed } from "./errors.ts";

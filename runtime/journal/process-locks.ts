@@ -10,7 +10,7 @@
 
 import { fstatSync, statSync, writeSync } from "node:fs";
 
-import type { NemconError } from "../errors/index.ts";
+import type { NemconError } from "../base/errors/index.ts";
 import { descriptorCount, descriptorsOf, LockProbe } from "./descriptors.ts";
 import { journalRefusedError } from "./errors.ts";
 import type { FileLock } from "./lock.ts";

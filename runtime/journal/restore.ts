@@ -18,7 +18,7 @@ import {
   type TransactionId,
 } from "../../protocols/index.ts";
 import { copyName, Outcomes, type Entry, type GroupEntry, type PeerRole } from "../engine/index.ts";
-import { NemconError } from "../errors/index.ts";
+import { NemconError } from "../base/errors/index.ts";
 import { hasArchive, SqliteArchive } from "./archive.ts";
 import { RowWriter } from "./codec.ts";
 import { connect } from "./connect.ts";

@@ -9,7 +9,7 @@ import { dirname } from "node:path";
 import type Database from "better-sqlite3";
 
 import type { Shortage } from "../engine/index.ts";
-import { NemconError, type Reason } from "../errors/index.ts";
+import { NemconError, type Reason } from "../base/errors/index.ts";
 
 const MIB = 1024 * 1024;
 /** More than a start writes when the log has no unused part. */

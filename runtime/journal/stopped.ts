@@ -2,7 +2,7 @@
 
 import type { NodeId, ProtocolName, TransactionId } from "../../protocols/index.ts";
 import type { Entry, JournalHistory, SeenJournal, ServiceEntry } from "../engine/index.ts";
-import { NemconError } from "../errors/index.ts";
+import { NemconError } from "../base/errors/index.ts";
 import { isEmpty, loadJournal, readOnly } from "./load.ts";
 import { historyIn, type JournalIdentity, type Meta } from "./meta.ts";
 import { findJournal, type StoredJournal } from "./stored.ts";

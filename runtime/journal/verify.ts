@@ -2,7 +2,7 @@
 
 import type Database from "better-sqlite3";
 
-import type { NemconError } from "../errors/index.ts";
+import type { NemconError } from "../base/errors/index.ts";
 import { checksumOf, formatOf, isWhole, readHeader, ROW_FORMAT } from "./codec.ts";
 import { damagedJournalError, journalRefusedError, newerFormatError } from "./errors.ts";
 import type { Meta } from "./meta.ts";

@@ -1,6 +1,6 @@
 /** What a certificate says of its owner: a caller's name, or nodes and their roles. */
 
-import { isOfPool, POOL } from "../values/index.ts";
+import { isOfPool, POOL } from "../base/values/index.ts";
 
 /** As Node.js shows it. */
 export interface PeerCertificate {

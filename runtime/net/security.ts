@@ -2,7 +2,7 @@
 
 import { isIP, isIPv4, isIPv6 } from "node:net";
 import { ChannelCredentials, InterceptingCall, type ClientOptions, type Interceptor } from "@grpc/grpc-js";
-import { NemconError } from "../errors/index.ts";
+import { NemconError } from "../base/errors/index.ts";
 import { TlsIdentity, type OwnNode, type TlsFiles } from "./tls.ts";
 
 export interface Security {

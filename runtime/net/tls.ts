@@ -15,9 +15,9 @@ import {
   type TlsOptions,
 } from "node:tls";
 import { ChannelCredentials } from "@grpc/grpc-js";
-import { sharedLookup } from "../dns/index.ts";
-import { isError, NemconError } from "../errors/index.ts";
-import { readPemFile } from "../text/index.ts";
+import { sharedLookup } from "../base/dns/index.ts";
+import { isError, NemconError } from "../base/errors/index.ts";
+import { readPemFile } from "../base/text/index.ts";
 import { commonNameIn, isOfNode, ownerOf, rolesIn, type NodeRole, type PeerCertificate } from "./owner.ts";
 
 /** PEM files. */

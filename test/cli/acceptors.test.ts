@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { acceptorsJson, acceptorsText, reconfigureText } from "../../cli/operator/acceptors.ts";
-import { readGroup } from "../../runtime/config/index.ts";
+import { readGroup } from "../../runtime/host/config/index.ts";
 
 const acceptor = (number: number, linked = true) => ({
   node: `acceptor-${number}`,

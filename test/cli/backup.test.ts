@@ -4,10 +4,10 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSyn
 import { dirname, join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { backUp } from "../../recovery/index.ts";
+import { backUp } from "../../cli/recovery/index.ts";
 import type { PeerRole } from "../../runtime/engine/index.ts";
 import { NOBODY, openJournal, readCopy, restoreUnderNewName } from "../../runtime/journal/index.ts";
-import { openCache } from "../../runtime/shared-journal/cache.ts";
+import { openCache } from "../../runtime/journal/shared/cache.ts";
 import { freshDirectory, nemcon } from "./nemcon.ts";
 
 /** More pages than one step copies, and rowids with gaps. */

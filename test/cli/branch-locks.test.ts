@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { locksCells, shownLocks, type BranchEntry } from "../../cli/branch-locks.ts";
 import type * as proto from "../../proto/gen/index.ts";
-import { services } from "../../runtime/grpc/index.ts";
+import { services } from "../../runtime/net/grpc/index.ts";
 
 /** The branches as they arrive, with the defaults of the fields that were not sent. */
 function received(...branches: proto.BranchStatus[]): BranchEntry[] {

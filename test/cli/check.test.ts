@@ -3,10 +3,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { exit } from "../../runtime/errors/index.ts";
-import { traceLine, type TraceEvent } from "../../trace/index.ts";
-import { Processes } from "../trace/processes.ts";
-import { deathAfterTheDecision } from "../trace/stories.ts";
+import { exit } from "../../runtime/base/errors/index.ts";
+import { traceLine, type TraceEvent } from "../../protocols/trace/index.ts";
+import { Processes } from "../protocols/trace/processes.ts";
+import { deathAfterTheDecision } from "../protocols/trace/stories.ts";
 import { freshDirectory, nemcon } from "./nemcon.ts";
 
 const DIED = "c.0001.00000001";

@@ -3,8 +3,8 @@
 import { describe, expect, test } from "vitest";
 import { report } from "../../cli/exit.ts";
 import { Output } from "../../cli/output.ts";
-import { TransactionAborted } from "../../client/index.ts";
-import { aborted } from "../../service/index.ts";
+import { TransactionAborted } from "../../node/client/index.ts";
+import { aborted } from "../../runtime/api/index.ts";
 import { nemcon, nemconAlone } from "./nemcon.ts";
 
 type Row = readonly [args: readonly string[], code: number, reason: string, message: RegExp];

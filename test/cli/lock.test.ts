@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../client/index.ts";
-import { ParticipantStub } from "../../runtime/grpc/index.ts";
+import { connect } from "../../node/client/index.ts";
+import { ParticipantStub } from "../../runtime/net/grpc/index.ts";
 import { freshDirectory, logged, nemcon, nemconAlone, serving, start, type Finished, type Running } from "./nemcon.ts";
 import { main as command } from "../support/command.ts";
 

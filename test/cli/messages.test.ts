@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect, type Client } from "../../client/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { connect, type Client } from "../../node/client/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { freshDirectory, logged, nemcon, serving, start } from "./nemcon.ts";
 
 const done: (() => void | Promise<void>)[] = [];

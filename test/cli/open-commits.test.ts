@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { OpenCommits } from "../../cli/machine/open-commits.ts";
 import { RestoreProgress } from "../../cli/machine/restore-progress.ts";
-import type { RestoredReport, RestorePlan } from "../../recovery/index.ts";
+import type { RestoredReport, RestorePlan } from "../../cli/recovery/index.ts";
 
 const ID = "c.0001.00000001";
 

@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Output, table } from "../../cli/output.ts";
 import { printOutcome } from "../../cli/tx/show.ts";
-import { unknown } from "../../service/index.ts";
+import { unknown } from "../../runtime/api/index.ts";
 
 class Screen {
   text = "";

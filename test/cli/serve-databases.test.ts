@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { loadDatabases } from "../../runtime/config/index.ts";
+import { loadDatabases } from "../../runtime/host/config/index.ts";
 import { freshDirectory, nemcon } from "./nemcon.ts";
 
 const DATABASE = "postgres://app:hidden@127.0.0.1:1/orders";

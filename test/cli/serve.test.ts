@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test as alone } from "vitest";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { freshDirectory, nemcon, serving, start, type Running } from "./nemcon.ts";
 
 const test = alone.concurrent;

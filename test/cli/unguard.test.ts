@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
-import { connect } from "../../client/index.ts";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { connect } from "../../node/client/index.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { freshDirectory, nemcon, start } from "./nemcon.ts";
 
 test("is refused while a participant serves it; then the file needs nothing of nemcon's", async () => {

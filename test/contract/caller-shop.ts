@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { onTestFinished } from "vitest";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { main } from "../support/command.ts";
 import { startServer } from "../support/database-servers.ts";
 import type { CommandLine } from "../support/orms.ts";

@@ -1,8 +1,8 @@
 /** Plays the steps of a case in their order. A step begins when every earlier one has finished, or waits for a lock. */
 
 import { setTimeout as delay } from "node:timers/promises";
-import type { Client, Transaction } from "../../client/index.ts";
-import type { Service } from "../../orm/index.ts";
+import type { Client, Transaction } from "../../node/client/index.ts";
+import type { Service } from "../../node/enlist/index.ts";
 import type { ContractCase } from "./cases.ts";
 import { callPuppet, type Answer, type Puppet } from "./puppet.ts";
 

@@ -5,7 +5,7 @@ import { parseTransactionId, transactionId, type TransactionId } from "../../pro
 import { IdRanges, Outcomes } from "../../runtime/engine/index.ts";
 import { rangeOf } from "../../runtime/engine/outcomes/ranges.ts";
 import { unknownAfter } from "../../coordinator/ids/closed-ids-report.ts";
-import type { NemconError } from "../../runtime/errors/index.ts";
+import type { NemconError } from "../../runtime/base/errors/index.ts";
 import { defaultTimes, type WorldOptions } from "../../lab/simulate/setting.ts";
 import { World } from "../../lab/simulate/world/world.ts";
 

@@ -5,7 +5,7 @@ import { thisMachine, type MachineFacts } from "../../lab/bench/harness/machine.
 import { markdownOf, measurementTable, ranged } from "../../lab/bench/harness/tables.ts";
 import { allCases, type BenchReport } from "../../lab/bench/index.ts";
 import { labelOf, spreadText, type ComparedResult, type DistanceRun } from "../../lab/compare/index.ts";
-import { version } from "../../runtime/process/index.ts";
+import { version } from "../../runtime/host/process/index.ts";
 
 export type BenchRun = Pick<BenchReport, "machine" | "verdict" | "cutShort" | "figures" | "measurements"> & {
   nemcon: string;

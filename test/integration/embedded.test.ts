@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { Server, ServerCredentials, setLogger } from "@grpc/grpc-js";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { connect } from "../../client/index.ts";
+import { connect } from "../../node/client/index.ts";
 import { serveCoordinator } from "../../coordinator/index.ts";
-import { embed, type EmbedOptions } from "../../embedded/index.ts";
+import { embed, type EmbedOptions } from "../../node/embedded/index.ts";
 import { defineOperation, serveParticipant } from "../../participant/index.ts";
-import { silentLog } from "../../runtime/logs/index.ts";
+import { silentLog } from "../../runtime/base/telemetry/logs/index.ts";
 
 const log = silentLog();
 

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { serveCoordinator } from "../../coordinator/index.ts";
 import { serveParticipant } from "../../participant/index.ts";
-import { Operator } from "../../recovery/index.ts";
+import { Operator } from "../../cli/recovery/index.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
 import { describeJournal, journalFile, NOBODY, restoreUnderNewName } from "../../runtime/journal/index.ts";
-import { silentLog } from "../../runtime/logs/index.ts";
+import { silentLog } from "../../runtime/base/telemetry/logs/index.ts";
 import { temporaryDirectory } from "../runtime/journal/journals.ts";
 
 const FORMER = "stock-0b9c5a5e";

@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../runtime/process/ports.ts";
-import { connect } from "../../client/index.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
+import { connect } from "../../node/client/index.ts";
 import { prepareCoordinator } from "../../coordinator/index.ts";
 import { prepareParticipant } from "../../participant/index.ts";
-import { serveNodes, type NodeComponents } from "../../runtime/node/index.ts";
-import { silentLog } from "../../runtime/logs/index.ts";
+import { serveNodes, type NodeComponents } from "../../runtime/server/index.ts";
+import { silentLog } from "../../runtime/base/telemetry/logs/index.ts";
 import { eventually } from "../system/processes.ts";
 
 test.each([

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import type { Client, SqlStatement } from "../../client/index.ts";
+import type { Client, SqlStatement } from "../../node/client/index.ts";
 import { answerTo, judge, openBooks, readBooks, SmallBank, type Answered, type Bank } from "../../lab/index.ts";
 
 const CUSTOMERS = 40;

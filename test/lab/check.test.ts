@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { judgeTrace, withViolations, type Rule } from "../../lab/index.ts";
-import type { Fields, EventDetails, TraceEvent } from "../../trace/index.ts";
+import type { Fields, EventDetails, TraceEvent } from "../../protocols/trace/index.ts";
 
 const T = "C.0001.00000001";
 const about = { transaction: T, protocol: "2pc" } as const;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import type { Outcome } from "../../client/index.ts";
+import type { Outcome } from "../../node/client/index.ts";
 import {
   coreWorkloads,
   KeyValue,

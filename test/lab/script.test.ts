@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import type { Outcome } from "../../client/index.ts";
+import type { Outcome } from "../../node/client/index.ts";
 import { SqlScript, type Bank, type Job } from "../../lab/index.ts";
 
 const participants = ["bank-a", "bank-b", "bank-c"];

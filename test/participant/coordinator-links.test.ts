@@ -2,7 +2,7 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { CoordinatorLinks } from "../../participant/coordinator-links.ts";
-import { TestNode } from "../runtime/link/node.ts";
+import { TestNode } from "../runtime/net/link/node.ts";
 
 test("the link to a name's holder ends when the name has moved, and only then", () => {
   const dialled = new Set<string>();

@@ -7,7 +7,7 @@
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
 import type { OperationFunction } from "../../participant/index.ts";
-import { real, type BranchOperation } from "../../runtime/values/index.ts";
+import { real, type BranchOperation } from "../../runtime/base/values/index.ts";
 import { Bench, describeAnswer, id, resultsOf, sql, voteOf, type Ways } from "./resources/sqlite/bench.ts";
 import {
   Dice,

@@ -15,7 +15,7 @@ import {
   type MessageBatch,
   type MessagesRequest,
   type OperationResult,
-} from "../../runtime/values/index.ts";
+} from "../../runtime/base/values/index.ts";
 import { restoreParticipant } from "../../participant/index.ts";
 import type { Messaging, MessagingOptions } from "../../participant/messaging/messaging.ts";
 import { SqliteStore } from "../../lab/testing/store.ts";

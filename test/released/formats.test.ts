@@ -7,11 +7,11 @@ import { describe, expect, test } from "vitest";
 import { DefinedOperations } from "../../participant/operations/defined-operations.ts";
 import { serveParticipant } from "../../participant/index.ts";
 import { slotOf } from "../../participant/tables/topics.ts";
-import { readCallers } from "../../runtime/node/callers.ts";
-import { loadCluster } from "../../runtime/config/cluster.ts";
+import { readCallers } from "../../runtime/server/callers.ts";
+import { loadCluster } from "../../runtime/host/config/cluster.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
-import { loadConfig } from "../../runtime/config/index.ts";
-import { silentLog } from "../../runtime/logs/index.ts";
+import { loadConfig } from "../../runtime/host/config/index.ts";
+import { silentLog } from "../../runtime/base/telemetry/logs/index.ts";
 import { formatOf, readEntries, RowWriter } from "../../runtime/journal/codec.ts";
 import {
   acceptJournal,
@@ -21,8 +21,8 @@ import {
   openJournal,
   readCopy,
 } from "../../runtime/journal/index.ts";
-import { timeOfKey } from "../../runtime/values/keys.ts";
-import { parseTrace } from "../../trace/index.ts";
+import { timeOfKey } from "../../runtime/base/values/keys.ts";
+import { parseTrace } from "../../protocols/trace/index.ts";
 import { fingerprint, reader, refusal, tamper, temporaryDirectory } from "../runtime/journal/journals.ts";
 import { journalOptions, unpackFixture } from "./data/fixture.ts";
 import { SCHEMA, SQLITE_SCHEMA } from "./data/work.ts";

@@ -12,9 +12,9 @@ const root = join(import.meta.dirname, "../..");
 /** What an example may use without declaring it. */
 const SURROUNDINGS = `
 import Database from "better-sqlite3";
-import { connect, type Client } from "${root}/client/index.ts";
-import { embed } from "${root}/embedded/index.ts";
-import { enlist, enlistSqlite, type Service } from "${root}/orm/index.ts";
+import { connect, type Client } from "${root}/node/client/index.ts";
+import { embed } from "${root}/node/embedded/index.ts";
+import { enlist, enlistSqlite, type Service } from "${root}/node/enlist/index.ts";
 declare const client: Client;
 declare const service: Service;
 declare const pool: import("pg").Pool;
@@ -23,7 +23,7 @@ declare const app: import("hono").Hono;
 
 const EXAMPLE = /@example\s+\* ```ts\n([^]*?)```[^]*?\*\/\s+(?:\w+ )*(\w+)/g;
 
-const examples = globSync("{client,embedded,orm}/**/*.ts", { cwd: root }).flatMap((file) =>
+const examples = globSync("node/**/*.ts", { cwd: root }).flatMap((file) =>
   Array.from(readFileSync(join(root, file), "utf8").matchAll(EXAMPLE), ([, code = "", name = ""]) => ({
     name,
     code: code.replaceAll(/^ *\*/gm, ""),

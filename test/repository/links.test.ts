@@ -29,7 +29,7 @@ function deadLinks(pages: readonly string[], isThere: (path: string) => boolean)
 }
 
 test("in the repository", () => {
-  const pages = globSync("{*.md,{docs,examples,spec}/**/*.md,{client,orm,python,ruby,php,java,go,lab/bench}/*.md}", {
+  const pages = globSync("{*.md,{docs,examples,protocols}/**/*.md,{node/*,python,ruby,php,java,go,lab/bench}/*.md}", {
     cwd: root,
   });
   expect(pages.length).toBeGreaterThan(20);

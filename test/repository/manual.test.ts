@@ -9,7 +9,7 @@ const root = new URL("../../", import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, root), "utf8");
 const PAGES = [
   "docs/**/*.md",
-  "{client,orm,python,lab/bench,examples/sagas,examples/transfer,deploy/chart}/README.md",
+  "{node/client,node/enlist,python,lab/bench,examples/sagas,examples/transfer,deploy/chart}/README.md",
   "examples/recipes/*.md",
 ];
 const pages = globSync(PAGES, { cwd: root }).map((page) => page.replaceAll("\\", "/"));
@@ -42,7 +42,7 @@ test("the tests of enlist run each example of the pages that they share", () => 
 
 test("each file or folder of the repository that a page names is there", () => {
   const folders = globSync("*/", { cwd: root }).filter((name) => !/^(node_modules|dist|data)\b/.test(name));
-  const named = [...pages, "README.md", "CONTRIBUTING.md", "spec/README.md"].flatMap((page) =>
+  const named = [...pages, "README.md", "CONTRIBUTING.md", "protocols/spec/README.md"].flatMap((page) =>
     [...read(page).matchAll(/`([\w-]+)(\/[\w./-]*(?:\/|\.\w+))`/g)]
       .filter(([, folder = ""]) => folders.includes(folder))
       .map(([, folder, rest]) => ({ page, path: `${folder}${rest}` })),
@@ -52,7 +52,7 @@ test("each file or folder of the repository that a page names is there", () => {
 });
 
 test("no shell block has a comment, which an interactive zsh would pass on as arguments", () => {
-  const lines = [...pages, ...globSync("{*,spec/*,examples/*/*}.md", { cwd: root })].flatMap((page) =>
+  const lines = [...pages, ...globSync("{*,protocols/spec/*,examples/*/*}.md", { cwd: root })].flatMap((page) =>
     [...read(page).matchAll(/```(?:sh|bash|shell)\n([^]*?)```/g)].flatMap(([, block = ""]) =>
       block.split("\n").map((line) => ({ page, line })),
     ),

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const folders = "{protocols,runtime,trace,coordinator,participant,acceptor,service,client,orm,cli,lab,recovery}";
+const folders = "{protocols,runtime,coordinator,participant,acceptor,node,cli,lab}";
 /** The protocols' folders have the same files, and in them the same names. */
 const repeated = new Set(["State", "CoordinatorStep", "ParticipantStep"]);
 

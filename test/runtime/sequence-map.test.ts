@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { transactionId } from "../../protocols/index.ts";
-import { SequenceMap } from "../../runtime/packing/index.ts";
+import { SequenceMap } from "../../runtime/base/packing/index.ts";
 
 type Key = string | number | bigint;
 

@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import type { ComparedRun } from "../../lab/compare/index.ts";
 import { UNLINKED_MS } from "../../participant/participant.ts";
-import { commandFile } from "../../runtime/process/index.ts";
+import { commandFile } from "../../runtime/host/process/index.ts";
 import { nemconAlone } from "../cli/nemcon.ts";
 
 const root = mkdtempSync(join(tmpdir(), "nemcon-situations-"));

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { startServer, type DatabaseServer } from "../support/database-servers.ts";
 import { buildImage, canBuildImages } from "../system/deployment/buildah.ts";
 import { Containers, deploy, type ComposeService, type Image, type Running } from "../system/deployment/containers.ts";

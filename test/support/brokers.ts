@@ -7,7 +7,7 @@ import { connect } from "node:net";
 import { delimiter, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { onTestFinished } from "vitest";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { installed, runIn, type CommandLine } from "./orms.ts";
 import { supportPackages } from "./queues.ts";
 

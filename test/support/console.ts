@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
-import { channelOptions, services } from "../../runtime/grpc/index.ts";
-import type { ClusterOverview, ListView, TransactionView } from "../../service/http/index.ts";
+import { channelOptions, services } from "../../runtime/net/grpc/index.ts";
+import type { ClusterOverview, ListView, TransactionView } from "../../runtime/api/http/index.ts";
 import { nemcon } from "../cli/nemcon.ts";
 
 export class ConsoleApi {

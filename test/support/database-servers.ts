@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { createConnection } from "mariadb";
 import { Client } from "pg";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { PostgresProcess, postgresPrograms } from "../../lab/bench/databases/postgres-server.ts";
 import { condaPrograms } from "./conda.ts";
 import { inCi, inSoak } from "./counts.ts";

@@ -3,7 +3,7 @@
 import { promisify } from "node:util";
 import { Server, ServerCredentials, type handleUnaryCall, type Metadata, type ServerOptions } from "@grpc/grpc-js";
 import type * as proto from "../../proto/gen/index.ts";
-import { applicationService } from "../../runtime/grpc/index.ts";
+import { applicationService } from "../../runtime/net/grpc/index.ts";
 
 export type Request = proto.PrepareBranchRequest__Output;
 export type Response = proto.PrepareBranchResponse | proto.CommitBranchResponse | proto.ListPreparedBranchesResponse;

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { inCi } from "./counts.ts";
 
 const PROGRAM = "/usr/sbin/haproxy";

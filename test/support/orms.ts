@@ -1,5 +1,5 @@
 /**
- * ORMs for tests, in four languages. They are no dependencies of nemcon: test/orm/packages/ names their versions, and
+ * ORMs for tests, in four languages. They are no dependencies of nemcon: test/node/enlist/packages/ names their versions, and
  * the first test that needs them installs them beside the servers.
  */
 
@@ -23,8 +23,8 @@ import { promisify } from "node:util";
 import { serversFolder } from "./conda.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-/** test/orm/versions.ts names a folder with other versions. */
-const packages = process.env["ORM_PACKAGES"] ?? join(root, "test", "orm", "packages");
+/** test/node/enlist/versions.ts names a folder with other versions. */
+const packages = process.env["ORM_PACKAGES"] ?? join(root, "test", "node", "enlist", "packages");
 
 /** A program and its first arguments. */
 export type CommandLine = readonly [program: string, ...rest: string[]];

@@ -1,7 +1,7 @@
 /** What every recipe for parts does on its own connection. */
 
 import type Database from "better-sqlite3";
-import type { PartScript } from "../../runtime/values/index.ts";
+import type { PartScript } from "../../runtime/base/values/index.ts";
 
 /** @returns the last statement's value */
 export function runStatements(database: Database.Database, statements: readonly string[]): string {

@@ -6,7 +6,7 @@ import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { freePorts } from "../../runtime/process/ports.ts";
+import { freePorts } from "../../runtime/host/process/ports.ts";
 import { inCi } from "./counts.ts";
 
 const PROGRAM = "/usr/sbin/pgbouncer";

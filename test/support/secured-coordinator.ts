@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
 import { makeCertificates } from "../../cli/certificates/make.ts";
-import { grpcDial } from "../../client/connection/connection.ts";
+import { grpcDial } from "../../node/client/connection/connection.ts";
 import { serveCoordinator } from "../../coordinator/index.ts";
-import { openLog } from "../../runtime/logs/index.ts";
+import { openLog } from "../../runtime/base/telemetry/logs/index.ts";
 import { securityOf } from "../../runtime/net/index.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 

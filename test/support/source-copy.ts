@@ -8,7 +8,7 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 
 export function copySources(directory: string): void {
   const { include } = JSON.parse(readFileSync(join(root, "tsconfig.json"), "utf8")) as { include: string[] };
-  for (const path of [...include, "protocols", "trace", "package.json", "bin"])
+  for (const path of [...include, "protocols", "package.json", "bin"])
     cpSync(join(root, path), join(directory, path), { recursive: true });
   symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
 }

@@ -2,8 +2,8 @@
 
 import { Metadata, status, type CallOptions, type ClientDuplexStream, type ServiceError } from "@grpc/grpc-js";
 import type * as proto from "../../proto/gen/index.ts";
-import { CoordinatorStub, ParticipantStub } from "../../runtime/grpc/index.ts";
-import { idInBlock } from "../../service/grpc/index.ts";
+import { CoordinatorStub, ParticipantStub } from "../../runtime/net/grpc/index.ts";
+import { idInBlock } from "../../runtime/api/grpc/index.ts";
 import type { Branch, Transfer } from "./transfers.ts";
 
 export interface OpenBranch {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import { describeJournal } from "../../runtime/journal/inspect.ts";
 import { contradictions, readBooks, type Books } from "./books.ts";
-import { mergeTraces, parseTrace, type TraceEvent } from "../../trace/index.ts";
+import { mergeTraces, parseTrace, type TraceEvent } from "../../protocols/trace/index.ts";
 import type { Cluster } from "./processes.ts";
 import type { Transfer } from "./transfers.ts";
 

@@ -2,8 +2,8 @@
 
 import type * as proto from "../../proto/gen/index.ts";
 import type { Envelope, JournalPosition } from "../../runtime/engine/index.ts";
-import { decodeFrame, encodeEnvelopes } from "../../runtime/link/codec.ts";
-import { connectLink, type LinkSocket } from "../../runtime/link/index.ts";
+import { decodeFrame, encodeEnvelopes } from "../../runtime/net/link/codec.ts";
+import { connectLink, type LinkSocket } from "../../runtime/net/link/index.ts";
 import type { Security } from "../../runtime/net/index.ts";
 
 export class Stranger {

@@ -2,8 +2,8 @@
 
 import type { CallOptions, ClientReadableStream, ServiceError } from "@grpc/grpc-js";
 import type * as proto from "../../proto/gen/index.ts";
-import { NemconError } from "../../runtime/errors/index.ts";
-import { CoordinatorStub, fromServiceError, OperatorStub, ParticipantStub } from "../../runtime/grpc/index.ts";
+import { NemconError } from "../../runtime/base/errors/index.ts";
+import { CoordinatorStub, fromServiceError, OperatorStub, ParticipantStub } from "../../runtime/net/grpc/index.ts";
 
 const ANSWER_MS = 45_000;
 /** A test that waits longer for a change has failed. */

@@ -12,7 +12,7 @@ import { difference, readReport } from "../../tools/spec/report.ts";
 import { inCi, inSoak } from "../support/counts.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const entries = readManifest(join(root, "spec/expected.json"));
+const entries = readManifest(join(root, "protocols/spec/expected.json"));
 
 function note(code: number, severity: number, text: string): string {
   return `@!@!@STARTMSG ${code}:${severity} @!@!@\n${text}\n@!@!@ENDMSG ${code} @!@!@\n`;
@@ -121,7 +121,9 @@ describe("a difference is", () => {
 
 describe("the manifest", () => {
   const files = (ending: string): string[] =>
-    globSync(`spec/**/*.${ending}`, { cwd: root }).map((file) => file.slice("spec/".length, -ending.length - 1));
+    globSync(`protocols/spec/**/*.${ending}`, { cwd: root }).map((file) =>
+      file.slice("protocols/spec/".length, -ending.length - 1),
+    );
 
   test("names every configuration once, and no other", () => {
     expect(entries.map(({ config }) => config).toSorted()).toEqual(files("cfg").toSorted());
@@ -150,7 +152,7 @@ describe("the manifest", () => {
   });
 
   test.each(entries.filter((entry) => "violates" in entry))("$config takes one rule away", ({ module, config }) => {
-    const replaced = readFileSync(join(root, "spec", `${config}.cfg`), "utf8").match(/^\s*\w+ <- \w+/gm);
+    const replaced = readFileSync(join(root, "protocols", "spec", `${config}.cfg`), "utf8").match(/^\s*\w+ <- \w+/gm);
     expect(replaced?.length, `${module} changes something`).toBe(1);
   });
 });

@@ -72,7 +72,9 @@ export async function kindsIn(root: string): Promise<Kind[]> {
     .toSorted();
   const kindOf = (file: string): string | undefined =>
     Object.entries(patterns).find(([, pattern]) => pattern.test(file))?.[0];
-  const configurations = readManifest(join(root, "spec", "expected.json")).filter(({ sample }) => sample !== true);
+  const configurations = readManifest(join(root, "protocols", "spec", "expected.json")).filter(
+    ({ sample }) => sample !== true,
+  );
   return [
     ...Object.keys(patterns).map((name) => ({
       name,

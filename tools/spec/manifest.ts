@@ -1,10 +1,10 @@
-/** Reads spec/expected.json: what TLC must find in each configuration. */
+/** Reads protocols/spec/expected.json: what TLC must find in each configuration. */
 
 import { readFileSync } from "node:fs";
 import { z } from "zod";
 
 const named = {
-  /** The path of the .tla file below spec/, without the ending. */
+  /** The path of the .tla file below protocols/spec/, without the ending. */
   module: z.string(),
   /** The path of the .cfg file, without the ending. It is also the name of the entry. */
   config: z.string(),

@@ -13,8 +13,8 @@ import {
   type TransactionId,
 } from "../../../protocols/index.ts";
 import type { Engine, Scheduler } from "../../../runtime/engine/index.ts";
-import { aborts, NemconError, reasonForAbort } from "../../../runtime/errors/index.ts";
-import { limits, packWork, withHeading, type TransactionKey } from "../../../runtime/values/index.ts";
+import { aborts, NemconError, reasonForAbort } from "../../../runtime/base/errors/index.ts";
+import { limits, packWork, withHeading, type TransactionKey } from "../../../runtime/base/values/index.ts";
 import type { AppliedAnswers } from "../applied-answers.ts";
 import type { Sender } from "../calls.ts";
 import type { InteractiveTransactions } from "../interactive.ts";

@@ -18,8 +18,8 @@ import {
   type TransactionId,
 } from "../../../protocols/index.ts";
 import type { Clock, Scheduler } from "../../../runtime/engine/index.ts";
-import { NemconError, reasonForAbort, type Reason } from "../../../runtime/errors/index.ts";
-import { SequenceMap, Writer } from "../../../runtime/packing/index.ts";
+import { NemconError, reasonForAbort, type Reason } from "../../../runtime/base/errors/index.ts";
+import { SequenceMap, Writer } from "../../../runtime/base/packing/index.ts";
 import {
   inNameOrder,
   limits,
@@ -28,13 +28,13 @@ import {
   withHeading,
   withPackedHeading,
   type TransactionKey,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import { UNAPPLIED } from "../applied-answers.ts";
 import type { OnOutcome } from "../enlistment.ts";
 import type { InteractiveTransactions } from "../interactive.ts";
 import type { SubmitCall } from "../calls.ts";
 import { isAtHome } from "../open-transactions.ts";
-import { doubledMs } from "../../../runtime/timers/index.ts";
+import { doubledMs } from "../../../runtime/base/timers/index.ts";
 
 export interface KeyedCall extends SubmitCall {
   readonly key: TransactionKey;

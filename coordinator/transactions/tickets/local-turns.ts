@@ -3,7 +3,7 @@
  * So while one is open, the native statements of other parties wait (protocols §A.18).
  */
 
-import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../../runtime/values/index.ts";
+import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../../runtime/base/values/index.ts";
 import type { Party } from "./shared-branch.ts";
 
 const LOOK_MS = 100;

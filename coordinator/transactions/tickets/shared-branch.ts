@@ -13,7 +13,7 @@ import {
   settingChanges,
   type SavepointControl,
   type StatementFacts,
-} from "../../../runtime/sql/index.ts";
+} from "../../../runtime/databases/sql/index.ts";
 import {
   isList,
   isNativeError,
@@ -21,7 +21,7 @@ import {
   unpackResults,
   type BranchOperation,
   type SqlOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 
 /** Who sends work: a holder by the hash of its ticket, or the caller. */
 export type Party = string;

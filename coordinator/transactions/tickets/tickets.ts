@@ -5,7 +5,7 @@
 
 import type { Cause, NodeId } from "../../../protocols/index.ts";
 import type { Scheduler } from "../../../runtime/engine/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import {
   accidentIn,
   asksForSerializable,
@@ -23,7 +23,7 @@ import {
   withoutTickets,
   type BranchOperation,
   type TicketOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import { Accidents } from "./accidents.ts";
 import { LocalTurns, STUCK_TURN } from "./local-turns.ts";
 import type { ExecutedWork, OpenTransaction, OpenTransactions } from "../open-transactions.ts";

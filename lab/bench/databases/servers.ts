@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { freePorts } from "../../../runtime/process/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { freePorts } from "../../../runtime/host/process/index.ts";
 import type { Need } from "../harness/case.ts";
 import { needsCommand, needsPackage } from "../harness/needs.ts";
 import type { Stage } from "../harness/stage.ts";

@@ -1,6 +1,6 @@
 /** The client process of one way. It sends an order's statements to nemcon, or to the databases themselves. */
 
-import { connect, type Client } from "../../../client/index.ts";
+import { connect, type Client } from "../../../node/client/index.ts";
 import { openDatabase, type BenchDialect } from "../databases/connection.ts";
 import type { TurnDemand } from "../harness/case.ts";
 import type { StagePlan } from "../harness/stage.ts";

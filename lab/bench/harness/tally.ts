@@ -1,6 +1,6 @@
 /** The closed loop of all cases, in which each answer starts the next transaction, and the count of its answers. */
 
-import { NemconError, type Outcome } from "../../../client/index.ts";
+import { NemconError, type Outcome } from "../../../node/client/index.ts";
 
 export interface BenchAnswer {
   readonly kind: "committed" | "aborted" | "unknown";

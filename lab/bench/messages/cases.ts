@@ -1,6 +1,6 @@
 /** The cases `messages-…`: an order reaches the second database by a message, beside an application's own two tables. */
 
-import { commandFile, freePorts } from "../../../runtime/process/index.ts";
+import { commandFile, freePorts } from "../../../runtime/host/process/index.ts";
 import { databaseNeeds } from "../databases/servers.ts";
 import { inBothSizes, loadOf, warmUpOf, type RunningWay, type Way } from "../harness/case.ts";
 import type { Stage } from "../harness/stage.ts";

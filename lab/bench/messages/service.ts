@@ -5,8 +5,8 @@
 
 import { json } from "node:stream/consumers";
 import type { Pool } from "pg";
-import { connect } from "../../../client/index.ts";
-import { enlist } from "../../../orm/index.ts";
+import { connect } from "../../../node/client/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
 import type { TurnDemand } from "../harness/case.ts";
 import type { StagePlan } from "../harness/stage.ts";
 import { drive, type BenchAnswer } from "../harness/tally.ts";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import type { Pool } from "pg";
-import { connect } from "../../../client/index.ts";
-import { enlist } from "../../../orm/index.ts";
+import { connect } from "../../../node/client/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
 import { answerOf } from "../harness/tally.ts";
 import { postPart, runPart, type ShopApplication } from "../shop/application.ts";
 

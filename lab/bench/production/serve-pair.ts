@@ -1,7 +1,7 @@
 /** The set-up of docs/operate/production.md: two processes of `nemcon serve`, with TLS and journals in PostgreSQL. */
 
 import { join } from "node:path";
-import { commandFile, freePorts } from "../../../runtime/process/index.ts";
+import { commandFile, freePorts } from "../../../runtime/host/process/index.ts";
 import type { StartedServer } from "../processes/processes.ts";
 import type { Stage } from "../harness/stage.ts";
 

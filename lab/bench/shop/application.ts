@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import pg, { type Pool, type PoolClient } from "pg";
-import type { Service } from "../../../orm/index.ts";
+import type { Service } from "../../../node/enlist/index.ts";
 import type { BenchAnswer } from "../harness/tally.ts";
 import { statementsOf, type OrderPart, type ShopOrder } from "./order.ts";
 

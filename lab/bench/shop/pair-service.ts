@@ -2,8 +2,8 @@
 
 import { json } from "node:stream/consumers";
 import type { Pool } from "pg";
-import { connect, type Transaction } from "../../../client/index.ts";
-import { enlist, type Service } from "../../../orm/index.ts";
+import { connect, type Transaction } from "../../../node/client/index.ts";
+import { enlist, type Service } from "../../../node/enlist/index.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
 import { WorkGate, type WantedWork } from "../../index.ts";
 import { answerOf } from "../harness/tally.ts";

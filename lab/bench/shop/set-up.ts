@@ -2,7 +2,7 @@
 
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import type { BenchDatabase, BenchDialect } from "../databases/connection.ts";
 import { createDatabase } from "../databases/servers.ts";
 import type { RunningWay } from "../harness/case.ts";

@@ -1,6 +1,6 @@
 /** Starts a stack's two services in one of the ways, with their databases and their coordinator. */
 
-import { commandFile, freePorts } from "../../../runtime/process/index.ts";
+import { commandFile, freePorts } from "../../../runtime/host/process/index.ts";
 import { loadOf, type RunningWay } from "../harness/case.ts";
 import type { Stage } from "../harness/stage.ts";
 import { sumOf, type TurnTally } from "../harness/tally.ts";

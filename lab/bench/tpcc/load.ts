@@ -1,7 +1,7 @@
 /** The client process of one way, with its terminals. */
 
 import assert from "node:assert/strict";
-import { connect, NemconError, type Client } from "../../../client/index.ts";
+import { connect, NemconError, type Client } from "../../../node/client/index.ts";
 import type { TurnDemand } from "../harness/case.ts";
 import { drive, type BenchAnswer } from "../harness/tally.ts";
 import { noteCommit, nothingTold, type TpccTold } from "./consistency.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import Database from "better-sqlite3";
-import type { Client, Transacted, Transaction } from "../../../client/index.ts";
+import type { Client, Transacted, Transaction } from "../../../node/client/index.ts";
 import { numbered } from "../databases/connection.ts";
 import { siteOf } from "./scale.ts";
 import { runWork, workOf, type TpccRows, type TpccStatement, type TpccVisit } from "./transactions.ts";

@@ -1,6 +1,6 @@
 /** A load whose client sends the statements through the coordinator. */
 
-import type { Client, Outcome } from "../../../client/index.ts";
+import type { Client, Outcome } from "../../../node/client/index.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
 import { WorkGate, type Job, type OneShot } from "../../index.ts";
 import type { ProtocolLoad } from "./load.ts";

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import type { Client } from "pg";
-import { freePorts } from "../../../runtime/process/index.ts";
+import { freePorts } from "../../../runtime/host/process/index.ts";
 import { accountsSchema, ENTRIES } from "../../bench/shop/pair.ts";
 import { RECORDS } from "../plan.ts";
 import { LOCK_HOLDERS, SAMPLE_MS, SampledLocks, type HolderRow } from "./locks.ts";

@@ -1,8 +1,8 @@
 /** A PostgreSQL server that a comparison starts, and that never outlives it. */
 
 import { existsSync, renameSync, rmSync } from "node:fs";
-import { loadDriver } from "../../../runtime/drivers/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { loadDriver } from "../../../runtime/databases/drivers/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { PostgresProcess, postgresPrograms } from "../../bench/databases/postgres-server.ts";
 
 const REMOVALS = 5;

@@ -1,7 +1,7 @@
 /** Makes a model to explore from the options of a command line. */
 
 import type { ProtocolName } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { modelOf, type FaultBudgets, type Model } from "./model.ts";
 
 /** How often something may happen; `any`: without limit. */

@@ -3,7 +3,7 @@
  * duplicated; any timer may fire; and any node may crash and restart, as often as the model allows.
  */
 
-import type { TraceEvent } from "../../../trace/index.ts";
+import type { TraceEvent } from "../../../protocols/trace/index.ts";
 import type { Picture, System } from "../system.ts";
 import { isTimed, type Model, type Vote } from "./model.ts";
 import { FLUSHES, Moves, type Look, type Move, type MoveResult } from "./moves.ts";

@@ -1,11 +1,11 @@
 /**
- * Turns a run of the explorer into a trace in the format of real processes (trace/event.ts), so that it can be judged
+ * Turns a run of the explorer into a trace in the format of real processes (protocols/trace/event.ts), so that it can be judged
  * and drawn by the same programs.
  */
 
 import type { Message, ProtocolName } from "../../../protocols/index.ts";
 import { Tracer, type Journal } from "../../../runtime/engine/index.ts";
-import type { TraceEvent } from "../../../trace/index.ts";
+import type { TraceEvent } from "../../../protocols/trace/index.ts";
 import { ID, type Node } from "./model.ts";
 import type { Watch } from "./turn.ts";
 

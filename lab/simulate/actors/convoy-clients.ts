@@ -4,7 +4,7 @@
  */
 
 import type { Answer, NodeId, TransactionId } from "../../../protocols/index.ts";
-import { packWork } from "../../../runtime/values/index.ts";
+import { packWork } from "../../../runtime/base/values/index.ts";
 import { randomFor } from "../../random.ts";
 import type { ConvoyRules } from "../checks/convoy-rules.ts";
 import type { KeyedRequest } from "../schedule/scheduled.ts";

@@ -5,7 +5,7 @@
 
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
 import type { Answer, NodeId, TransactionId } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import type { SimulatedClients } from "./clients.ts";
 import type { CoordinatorHost } from "../world/hosts.ts";
 import { Crash } from "../world/journal.ts";

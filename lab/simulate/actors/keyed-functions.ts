@@ -5,8 +5,8 @@
 
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
 import type { Answer, TransactionId } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { packWork } from "../../../runtime/values/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { packWork } from "../../../runtime/base/values/index.ts";
 import type { SentRequest } from "../schedule/plan.ts";
 import type { KeyedRequest } from "../schedule/scheduled.ts";
 import type { CoordinatorHost } from "../world/hosts.ts";

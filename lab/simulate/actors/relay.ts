@@ -4,7 +4,7 @@
  * relay's position are written straight into the participant's tables, since judges of transactions allow no lost commit.
  */
 
-import { isInStream, positionsWith, type LanePositions } from "../../../relay/positions.ts";
+import { isInStream, positionsWith, type LanePositions } from "../../../sidecar/relay/positions.ts";
 import type { TableChange } from "../../../participant/tables/index.ts";
 import { randomFor, type SeededRandom } from "../../random.ts";
 import { hashOf } from "../world/digest.ts";

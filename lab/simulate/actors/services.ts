@@ -15,14 +15,14 @@
 import assert from "node:assert/strict";
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
 import type { NodeId } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import {
   hashOfTicket,
   packWork,
   ticketOperation,
   ticketsIn,
   type BranchOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import { asStatement, statementsOf, type Invitation } from "../world/work.ts";
 import type { ParticipantHost } from "../world/hosts.ts";
 import type { SimulatedSurroundings } from "../setting.ts";

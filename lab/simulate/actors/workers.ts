@@ -5,8 +5,8 @@
 
 import { slotOf } from "../../../participant/tables/index.ts";
 import type { Answer, NodeId, TransactionId } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import type { MessageBatch } from "../../../runtime/values/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import type { MessageBatch } from "../../../runtime/base/values/index.ts";
 import type { SimulatedWork } from "../schedule/plan.ts";
 import type { Probe } from "../world/probe.ts";
 import type { Consuming, Locking, PlannedWorker } from "../schedule/scheduled.ts";

@@ -5,7 +5,7 @@
  */
 
 import { protocols, type TransactionId } from "../../../protocols/index.ts";
-import { SequenceMap } from "../../../runtime/packing/index.ts";
+import { SequenceMap } from "../../../runtime/base/packing/index.ts";
 import type { Host } from "../world/host.ts";
 import type { World } from "../world/world.ts";
 

@@ -6,7 +6,7 @@
 
 import { slotOf } from "../../../participant/tables/index.ts";
 import type { Answer, NodeId, TransactionId } from "../../../protocols/index.ts";
-import type { StoredMessage } from "../../../runtime/values/index.ts";
+import type { StoredMessage } from "../../../runtime/base/values/index.ts";
 import type { SchedulePlan } from "../schedule/plan.ts";
 import type { Probe } from "../world/probe.ts";
 import type { Consuming, PlannedWorker } from "../schedule/scheduled.ts";

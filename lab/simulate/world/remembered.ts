@@ -6,7 +6,7 @@
 
 import { ownerOf } from "../../../protocols/index.ts";
 import { Engine, otherIdKnowledge, type Entry, type StoredOutcome } from "../../../runtime/engine/index.ts";
-import { SequenceMap } from "../../../runtime/packing/index.ts";
+import { SequenceMap } from "../../../runtime/base/packing/index.ts";
 import { Disk, type DiskRow } from "./disk.ts";
 import { FakeJournal } from "./journal.ts";
 import { steady } from "../../random.ts";

@@ -26,8 +26,8 @@ import {
   type ResourceAnswer,
   type ResourceCall,
 } from "../../../runtime/engine/index.ts";
-import { Reader, Writer } from "../../../runtime/packing/index.ts";
-import { packResults, type OperationResult, type WorkHeading } from "../../../runtime/values/index.ts";
+import { Reader, Writer } from "../../../runtime/base/packing/index.ts";
+import { packResults, type OperationResult, type WorkHeading } from "../../../runtime/base/values/index.ts";
 import type { Disk } from "./disk.ts";
 import { changedTables, rowName, type SimulatedTables, storedTables, writtenRows } from "./tables.ts";
 import {

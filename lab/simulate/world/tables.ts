@@ -17,7 +17,7 @@ import {
 } from "../../../participant/tables/index.ts";
 import type { DeliveriesOptions } from "../../../participant/messaging/deliveries.ts";
 import type { TransactionId } from "../../../protocols/index.ts";
-import type { ConsumerLane, StoredMessage } from "../../../runtime/values/index.ts";
+import type { ConsumerLane, StoredMessage } from "../../../runtime/base/values/index.ts";
 
 export interface SimulatedTopic {
   /** The position of its last message, also if that was deleted. */

@@ -20,7 +20,7 @@ import {
   unpackResults,
   unpackWork,
   type WorkHeading,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 
 export type SimulatedOperation =
   | { readonly kind: "add"; readonly key: string; readonly by: number }
@@ -44,7 +44,7 @@ export function isPacked(work: Uint8Array): boolean {
   return (work[0] ?? FIRST_LETTER) < FIRST_LETTER;
 }
 
-/** Work and results as text. Packed results (runtime/values) are those of reads that name their column as the key. */
+/** Work and results as text. Packed results (runtime/base/values) are those of reads that name their column as the key. */
 export function text(packed: Uint8Array): string {
   if (!isPacked(packed)) return decoder.decode(packed);
   const read = unpackResults(packed).flatMap(({ columns: [key = UNTOLD], rows }) =>

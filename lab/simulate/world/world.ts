@@ -12,8 +12,8 @@ import {
   type TransactionId,
 } from "../../../protocols/index.ts";
 import type { Random } from "../../../runtime/engine/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { limits } from "../../../runtime/values/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
 import { capabilitiesOf } from "../capabilities.ts";
 import { SimulatedClients } from "../actors/clients.ts";
 import { Dialogue, type Manner, type DialogueStatement } from "../actors/dialogue.ts";

@@ -5,8 +5,8 @@
 
 import { basename } from "node:path";
 import Database from "better-sqlite3";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { readTextFile } from "../../../runtime/text/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { readTextFile } from "../../../runtime/base/text/index.ts";
 import { SeededRandom } from "../../random.ts";
 import { compareLedgers, type Ledgers } from "../compare.ts";
 import { readLedger, VIOLATIONS_SHOWN } from "../ledger.ts";

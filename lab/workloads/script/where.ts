@@ -1,6 +1,6 @@
 /** A position in a workload file, and the error that names it. */
 
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 
 export interface Where {
   readonly file: string;

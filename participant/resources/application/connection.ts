@@ -3,8 +3,8 @@
 import { unescape } from "node:querystring";
 import type { z } from "zod";
 import type { Decision, TransactionId } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { limits } from "../../../runtime/values/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
 import type { JsonCall } from "./statements.ts";
 
 export type RequestName = "prepare" | Decision | "branches";

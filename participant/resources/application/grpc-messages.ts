@@ -1,8 +1,8 @@
 /** Converts between the messages of proto/nemcon/v1/application.proto and the JSON that the resource works with. */
 
 import type * as proto from "../../../proto/gen/index.ts";
-import { applicationService } from "../../../runtime/grpc/index.ts";
-import { parseJson, type Json } from "../../../runtime/values/index.ts";
+import { applicationService } from "../../../runtime/net/grpc/index.ts";
+import { parseJson, type Json } from "../../../runtime/base/values/index.ts";
 import type { ApplicationRequest, RequestName } from "./connection.ts";
 
 export const methods = {

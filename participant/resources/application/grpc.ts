@@ -12,7 +12,7 @@ import {
   type ServiceError,
 } from "@grpc/grpc-js";
 import type { z } from "zod";
-import { channelOptions, RenewedStub, targetOf } from "../../../runtime/grpc/index.ts";
+import { channelOptions, RenewedStub, targetOf } from "../../../runtime/net/grpc/index.ts";
 import {
   headersFor,
   mostAnswerBytes,

@@ -1,9 +1,9 @@
 /** Requests to the application over HTTP. */
 
 import type { z } from "zod";
-import { isError } from "../../../runtime/errors/index.ts";
-import { parseJson, type Json } from "../../../runtime/values/index.ts";
-import { charsetOf, decodeText, WrongEncoding } from "../../../runtime/text/index.ts";
+import { isError } from "../../../runtime/base/errors/index.ts";
+import { parseJson, type Json } from "../../../runtime/base/values/index.ts";
+import { charsetOf, decodeText, WrongEncoding } from "../../../runtime/base/text/index.ts";
 import {
   headersFor,
   mostAnswerBytes,

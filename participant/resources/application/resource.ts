@@ -3,7 +3,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { z } from "zod";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
-import { isGrpcAddress, limits, packResults, parseJson } from "../../../runtime/values/index.ts";
+import { isGrpcAddress, limits, packResults, parseJson } from "../../../runtime/base/values/index.ts";
 import type { DatabaseCall } from "../external/branch.ts";
 import type { EarlierBranches, ForeignBranch } from "../external/earlier-branches.ts";
 import { refusal, unavailable, type BranchEnding, type ExternalDatabase } from "../external/resource.ts";

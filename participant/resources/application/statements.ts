@@ -9,7 +9,7 @@ import {
   type Json,
   type OperationResult,
   type SqlValue,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 
 const row = z
   .record(z.string(), z.union([z.null(), z.boolean(), z.number(), z.instanceof(LongNumber), z.string()]))

@@ -2,9 +2,9 @@
 
 import type { ResourceResult, TransactionId } from "../../../protocols/index.ts";
 import type { BeginRecord, Later, LockHolder, ResourceCall } from "../../../runtime/engine/index.ts";
-import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
-import { Reader, Writer } from "../../../runtime/packing/index.ts";
-import type { CallOperation, MemberKey, TicketOperation } from "../../../runtime/values/index.ts";
+import { NemconError, newerFormatText } from "../../../runtime/base/errors/index.ts";
+import { Reader, Writer } from "../../../runtime/base/packing/index.ts";
+import type { CallOperation, MemberKey, TicketOperation } from "../../../runtime/base/values/index.ts";
 import {
   readTableChanges,
   writeTableChanges,

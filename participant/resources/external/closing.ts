@@ -1,7 +1,7 @@
 /** A part is closing while its service has sent the PREPARE, and has not waited for the answer (protocols §A.23). */
 
 import type { ResourceCall, Scheduler } from "../../../runtime/engine/index.ts";
-import { isClosingWork } from "../../../runtime/values/index.ts";
+import { isClosingWork } from "../../../runtime/base/values/index.ts";
 import type { PartState } from "./part-states.ts";
 
 /** For so many looks the round trip is pause enough. */

@@ -5,7 +5,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { TransactionId } from "../../../protocols/index.ts";
-import type { Log } from "../../../runtime/logs/index.ts";
+import type { Log } from "../../../runtime/base/telemetry/logs/index.ts";
 import type { ReplayedRow, SqliteJournal } from "../../../runtime/journal/index.ts";
 import { unpackBranch } from "./branch.ts";
 import type { Inheritance } from "./inheritance.ts";

@@ -7,7 +7,7 @@ import {
   tlsModes,
   type TlsChoice,
   type TlsMode,
-} from "../../../runtime/drivers/index.ts";
+} from "../../../runtime/databases/drivers/index.ts";
 
 export interface MariadbAddress {
   readonly host: string;

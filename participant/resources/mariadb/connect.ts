@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from "node:net";
 import type { Connection, ConnectionConfig, SqlError } from "mariadb";
-import { sharedLookup } from "../../../runtime/dns/index.ts";
+import { sharedLookup } from "../../../runtime/base/dns/index.ts";
 import {
   CONNECT_MS,
   isUntrusted,
@@ -14,8 +14,8 @@ import {
   untrusted,
   withMariadbSocket,
   type MariadbWire,
-} from "../../../runtime/drivers/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+} from "../../../runtime/databases/drivers/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import type { MariadbAddress } from "./address.ts";
 
 export interface MariadbSession {

@@ -5,7 +5,7 @@
 
 import type { Socket } from "node:net";
 import type { Connection, FieldInfo, SqlError, UpsertResult } from "mariadb";
-import type { OperationResult } from "../../../runtime/values/index.ts";
+import type { OperationResult } from "../../../runtime/base/values/index.ts";
 import { noConvoy } from "../sql-common/convoy.ts";
 import { isCallers, mostWireBytes, type DriverConnection, type ServerStatement } from "../sql-common/server.ts";
 import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";

@@ -1,10 +1,10 @@
 /**
- * The guard in a branch on MariaDB or MySQL (runtime/sql/guard.ts). A query with an UPDATE's tables and condition finds
+ * The guard in a branch on MariaDB or MySQL (runtime/databases/sql/guard.ts). A query with an UPDATE's tables and condition finds
  * its rows: MySQL can't keep an UPDATE from waiting, and neither server need count a row that gets the value it has.
  */
 
-import { lockingQueryFor, type Dialect } from "../../../runtime/sql/index.ts";
-import { nativeReplyIn } from "../../../runtime/values/index.ts";
+import { lockingQueryFor, type Dialect } from "../../../runtime/databases/sql/index.ts";
+import { nativeReplyIn } from "../../../runtime/base/values/index.ts";
 import type { Refusal } from "../../sql/refusal.ts";
 import type { CallerStatement, ServerGuard } from "../sql-common/server.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import type { Duplex } from "node:stream";
-import type { MariadbWire } from "../../../runtime/drivers/index.ts";
+import type { MariadbWire } from "../../../runtime/databases/drivers/index.ts";
 import {
   framePackets,
   lengthEncodedAt,
@@ -16,7 +16,7 @@ import {
   statusPlaceInOk,
   type MysqlPacketKind,
   type OperationResult,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import { resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
 import { ServerRefusal, type ServerStatement } from "../sql-common/server.ts";
 import { failureOf } from "./failures.ts";

@@ -1,6 +1,6 @@
 /** MariaDB and MySQL, by XA (protocols §A.14). */
 
-import { isStronger, mysql, type IsolationName } from "../../../runtime/sql/index.ts";
+import { isStronger, mysql, type IsolationName } from "../../../runtime/databases/sql/index.ts";
 import {
   statement,
   type ConnectionUse,

@@ -3,7 +3,7 @@
  * answer, also from within functions and triggers. The driver drops those reports, so they are read from the socket.
  */
 
-import { lengthEncodedAt, PacketSplitter, statusPlaceInOk } from "../../../runtime/values/index.ts";
+import { lengthEncodedAt, PacketSplitter, statusPlaceInOk } from "../../../runtime/base/values/index.ts";
 import type { AnswerWatch } from "../sql-common/server.ts";
 
 const markers = { ok: 0, eof: 0xfe, error: 0xff } as const;

@@ -1,7 +1,7 @@
 /** Sets a new session of MariaDB up, and notes how to do that again after a reset. */
 
 import { ServerConnection } from "../sql-common/connections.ts";
-import { refusedByServer } from "../../../runtime/drivers/index.ts";
+import { refusedByServer } from "../../../runtime/databases/drivers/index.ts";
 import { statement, type RunStatements } from "../sql-common/server.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { MariadbAddress } from "./address.ts";

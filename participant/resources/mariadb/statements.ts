@@ -1,7 +1,7 @@
 /** Callers' statements for MariaDB and MySQL. */
 
-import { mysql } from "../../../runtime/sql/index.ts";
-import type { SqlOperation } from "../../../runtime/values/index.ts";
+import { mysql } from "../../../runtime/databases/sql/index.ts";
+import type { SqlOperation } from "../../../runtime/base/values/index.ts";
 import { savepointIn } from "../sql-common/savepoints.ts";
 import { lockFor, noLock } from "../sql-common/locks.ts";
 import type { CallerStatement } from "../sql-common/server.ts";

@@ -4,7 +4,7 @@
  * what the service reads.
  */
 
-import { mysql } from "../../../runtime/sql/index.ts";
+import { mysql } from "../../../runtime/databases/sql/index.ts";
 import { isMissingTable, Refusal } from "../../sql/refusal.ts";
 import type { PartState } from "../external/part-states.ts";
 import { numberOf, partId, transactionOf } from "../external/parts.ts";

@@ -1,7 +1,15 @@
 /** Refuses a statement before it writes a table whose engine can't roll back, such as MyISAM, also through stored code. */
 
-import { factsOf, isSymbol, isWord, mysql, nameOf, type Dialect, type Token } from "../../../runtime/sql/index.ts";
-import type { SqlOperation } from "../../../runtime/values/index.ts";
+import {
+  factsOf,
+  isSymbol,
+  isWord,
+  mysql,
+  nameOf,
+  type Dialect,
+  type Token,
+} from "../../../runtime/databases/sql/index.ts";
+import type { SqlOperation } from "../../../runtime/base/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { statement, type RunStatements } from "../sql-common/server.ts";
 import { quotedName } from "./quoting.ts";

@@ -4,7 +4,7 @@
  */
 
 import type { FieldInfo } from "mariadb";
-import { wallClockOf, type ParameterValue, type SqlValue } from "../../../runtime/values/index.ts";
+import { wallClockOf, type ParameterValue, type SqlValue } from "../../../runtime/base/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 
 /** How a text is written. backslashes: they escape. quotes: they do not. hex: as bytes, which can end no comment either. */

@@ -1,6 +1,6 @@
 /** Statements on nemcon's own tables that read no more than the rows that they name, whatever the statistics say. */
 
-import type { ParameterValue } from "../../../runtime/values/index.ts";
+import type { ParameterValue } from "../../../runtime/base/values/index.ts";
 import type { ServerStatement } from "../sql-common/server.ts";
 
 /**

@@ -2,8 +2,8 @@
 
 import { hash } from "node:crypto";
 import type { Client, Connection, DatabaseError, FieldDef, Submittable } from "pg";
-import { levelRequestIn } from "../../../runtime/sql/index.ts";
-import { nativeResult, type OperationResult, type SqlValue } from "../../../runtime/values/index.ts";
+import { levelRequestIn } from "../../../runtime/databases/sql/index.ts";
+import { nativeResult, type OperationResult, type SqlValue } from "../../../runtime/base/values/index.ts";
 import {
   isCallers,
   mostWireBytes,
@@ -14,7 +14,7 @@ import {
 } from "../sql-common/server.ts";
 import { countRow, resultsTooLarge, type ResultLimits } from "../../sql/results.ts";
 import { Refusal } from "../../sql/refusal.ts";
-import type { PostgresSession } from "../../../runtime/drivers/index.ts";
+import type { PostgresSession } from "../../../runtime/databases/drivers/index.ts";
 import { parameterOf, valueOf } from "./values.ts";
 import { reasonOf } from "./failures.ts";
 import { executionOf, isWire, WireStatement } from "./wire.ts";

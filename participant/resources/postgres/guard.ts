@@ -1,7 +1,7 @@
-/** The guard in a branch on PostgreSQL (runtime/sql/guard.ts). */
+/** The guard in a branch on PostgreSQL (runtime/databases/sql/guard.ts). */
 
-import { WITHOUT_WAITING } from "../../../runtime/sql/index.ts";
-import { nativeReplyIn } from "../../../runtime/values/index.ts";
+import { WITHOUT_WAITING } from "../../../runtime/databases/sql/index.ts";
+import { nativeReplyIn } from "../../../runtime/base/values/index.ts";
 import { statement, type SqlServer } from "../sql-common/server.ts";
 
 const BEFORE = { ...statement(WITHOUT_WAITING.before), isReused: true };

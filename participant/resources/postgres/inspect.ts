@@ -8,8 +8,8 @@ import {
   sharesSessions,
   standbyWarning,
   type ReplicationFacts,
-} from "../../../runtime/drivers/index.ts";
-import { STANDBYS_FIRST } from "../../../runtime/text/index.ts";
+} from "../../../runtime/databases/drivers/index.ts";
+import { STANDBYS_FIRST } from "../../../runtime/base/text/index.ts";
 import { statement, type Finding, type RunStatements, type SqlServerOptions } from "../sql-common/server.ts";
 import { TICKETS_TABLE } from "./ticket-schema.ts";
 

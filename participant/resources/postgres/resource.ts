@@ -11,8 +11,13 @@ import {
   type SqlServer,
   type SqlServerOptions,
 } from "../sql-common/server.ts";
-import { Connector, readPostgresAddress, refusedByServer, REQUIRED_SETTINGS } from "../../../runtime/drivers/index.ts";
-import { postgres, type IsolationName } from "../../../runtime/sql/index.ts";
+import {
+  Connector,
+  readPostgresAddress,
+  refusedByServer,
+  REQUIRED_SETTINGS,
+} from "../../../runtime/databases/drivers/index.ts";
+import { postgres, type IsolationName } from "../../../runtime/databases/sql/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { deleteMarks, insertMarks } from "./by-key.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";

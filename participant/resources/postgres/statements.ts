@@ -1,7 +1,7 @@
 /** Callers' statements for PostgreSQL. */
 
-import { postgres } from "../../../runtime/sql/index.ts";
-import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
+import { postgres } from "../../../runtime/databases/sql/index.ts";
+import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/base/values/index.ts";
 import { savepointIn } from "../sql-common/savepoints.ts";
 import type { CallerStatement, ServerRefusal } from "../sql-common/server.ts";
 import { lockFor, noLock } from "../sql-common/locks.ts";

@@ -1,6 +1,6 @@
 /** Values to and from PostgreSQL, as node-postgres sends them. */
 
-import type { ParameterValue, SqlValue } from "../../../runtime/values/index.ts";
+import type { ParameterValue, SqlValue } from "../../../runtime/base/values/index.ts";
 
 /** Parameters are sent as text, or as bytes, and the server gives each the type that its place needs. */
 export function parameterOf(value: ParameterValue): string | Buffer | null {

@@ -4,7 +4,7 @@
  */
 
 import type { Connection } from "pg";
-import { nativeResult, type OperationResult, type ParameterValue } from "../../../runtime/values/index.ts";
+import { nativeResult, type OperationResult, type ParameterValue } from "../../../runtime/base/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { ServerStatement } from "../sql-common/server.ts";
 import { parameterOf } from "./values.ts";

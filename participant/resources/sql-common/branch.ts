@@ -11,7 +11,7 @@ import {
   packResults,
   type OperationResult,
   type SqlOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import type { DefinedStatement } from "../../tables/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { BRANCH_LIMITS, unmetBy } from "../../sql/results.ts";

@@ -1,7 +1,7 @@
 /** A connection to an SQL server: one request at a time, each with a time limit for its answer. */
 
 import { assert } from "../../../protocols/index.ts";
-import type { OperationResult } from "../../../runtime/values/index.ts";
+import type { OperationResult } from "../../../runtime/base/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { isCallers, statement, type DriverConnection, type RunStatements, type ServerStatement } from "./server.ts";
 import type { ResultLimits } from "../../sql/results.ts";

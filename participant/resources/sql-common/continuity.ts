@@ -3,7 +3,7 @@
  * generation rises in both about once a second while branches commit, and marks prove the commits since then.
  */
 
-import { command } from "../../../runtime/text/index.ts";
+import { command } from "../../../runtime/base/text/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { JournalTables } from "../external/journal-tables.ts";
 import type { DatabaseCopy } from "../external/lost-commits.ts";

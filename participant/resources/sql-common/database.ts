@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { Decision, ResourceResult, TransactionId } from "../../../protocols/index.ts";
-import type { OperationResult, SqlOperation } from "../../../runtime/values/index.ts";
+import type { OperationResult, SqlOperation } from "../../../runtime/base/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import type { DatabaseCall } from "../external/branch.ts";
 import { NoAnswer, type ServerConnection } from "./connections.ts";

@@ -12,8 +12,8 @@ import {
   lostUpdateIn,
   UnlockedReads,
   type IsolationName,
-} from "../../../runtime/sql/index.ts";
-import { LOCAL_TRANSACTION, type SqlOperation } from "../../../runtime/values/index.ts";
+} from "../../../runtime/databases/sql/index.ts";
+import { LOCAL_TRANSACTION, type SqlOperation } from "../../../runtime/base/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 import { isKnownQuery } from "./known-answers.ts";
 import type { CallerStatement, ServerGuard, SqlServer } from "./server.ts";

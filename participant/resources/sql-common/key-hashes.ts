@@ -8,7 +8,7 @@
  */
 
 import { hash, randomInt } from "node:crypto";
-import type { TransactionKey } from "../../../runtime/values/index.ts";
+import type { TransactionKey } from "../../../runtime/base/values/index.ts";
 import type { KeyHashes } from "../external/own-tables.ts";
 import { statement, type RunStatements, type SqlServer } from "./server.ts";
 

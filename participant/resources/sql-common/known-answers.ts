@@ -1,7 +1,7 @@
-/** The participant's side of runtime/values/expected-settings.ts: the queries with which parts have joined, and their answers. */
+/** The participant's side of runtime/base/values/expected-settings.ts: the queries with which parts have joined, and their answers. */
 
 import { createHash } from "node:crypto";
-import { levelRequestIn } from "../../../runtime/sql/index.ts";
+import { levelRequestIn } from "../../../runtime/databases/sql/index.ts";
 import {
   expectationIn,
   isNativeError,
@@ -11,7 +11,7 @@ import {
   withVerdict,
   type OperationResult,
   type SqlOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 
 type RunNative = (operation: SqlOperation) => Promise<OperationResult>;
 

@@ -12,7 +12,7 @@
 
 import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-import { NemconError, newerFormatText } from "../../../runtime/errors/index.ts";
+import { NemconError, newerFormatText } from "../../../runtime/base/errors/index.ts";
 import { isMissingTable, Refusal } from "../../sql/refusal.ts";
 import { ServerConnection } from "./connections.ts";
 import { Continuity, Discontinuity, type ContinuityOptions, type Generation } from "./continuity.ts";

@@ -1,6 +1,6 @@
 /** A caller's savepoints in a branch. */
 
-import { factsOf, type Dialect, type SavepointControl } from "../../../runtime/sql/index.ts";
+import { factsOf, type Dialect, type SavepointControl } from "../../../runtime/databases/sql/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 
 export interface SavepointAct {

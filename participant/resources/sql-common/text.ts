@@ -1,7 +1,7 @@
 /** Callers' SQL in the form that a server takes: `?` and `:name` become its placeholders or values. */
 
-import { withNamesQuoted, type Dialect } from "../../../runtime/sql/index.ts";
-import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/values/index.ts";
+import { withNamesQuoted, type Dialect } from "../../../runtime/databases/sql/index.ts";
+import { isList, type ParameterValue, type SqlOperation } from "../../../runtime/base/values/index.ts";
 import { Refusal } from "../../sql/refusal.ts";
 
 /** A word, a parameter, a parenthesis or a semicolon, outside of strings, quoted names and comments. */

@@ -2,7 +2,7 @@
 
 import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
-import type { BranchWork } from "../../../runtime/values/index.ts";
+import type { BranchWork } from "../../../runtime/base/values/index.ts";
 import type { RefusedOperation, ResolvedWork, TableChange, UndecidedChanges } from "../../tables/index.ts";
 import type { SqliteSettings } from "./statements/settings.ts";
 

@@ -1,7 +1,7 @@
 /** Idempotency keys in the SQLite file: how many bytes they take, and what becomes of old ones. */
 
 import type Database from "better-sqlite3";
-import { timeOfKey } from "../../../runtime/values/index.ts";
+import { timeOfKey } from "../../../runtime/base/values/index.ts";
 import type { KeyOf, ValuesOf } from "../index.ts";
 import { searchKeys, type KeyUse } from "./key-search.ts";
 

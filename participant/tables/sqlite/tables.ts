@@ -8,7 +8,7 @@ import {
   type ParkedMessage,
   type ParkedPlace,
   type StoredMessage,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import {
   columnsOf,
   definitionsOf,

@@ -2,7 +2,7 @@
 
 import type Database from "better-sqlite3";
 import { assert, type TransactionId } from "../../../protocols/index.ts";
-import type { ConsumerLane, StoredMessage, TopicStatus } from "../../../runtime/values/index.ts";
+import type { ConsumerLane, StoredMessage, TopicStatus } from "../../../runtime/base/values/index.ts";
 import {
   MESSAGE_BYTES,
   sizeOfMessage,

@@ -4,8 +4,8 @@
  */
 
 import type { ResourceRequest, TransactionId } from "../../../protocols/index.ts";
-import { Durations } from "../../metrics/index.ts";
-import type { WheelTimer, TimerWheel } from "../../timers/index.ts";
+import { Durations } from "../../base/telemetry/metrics/index.ts";
+import type { WheelTimer, TimerWheel } from "../../base/timers/index.ts";
 import { beganBefore } from "./start-order.ts";
 import type { Instance } from "../instance.ts";
 import type { Blocked, Clock, ResourceCall } from "../ports.ts";

@@ -4,7 +4,7 @@
  */
 
 import { sequenceEndOf, type NodeId, type OutcomeRow, type TransactionId } from "../../../protocols/index.ts";
-import { SequenceMap } from "../../packing/index.ts";
+import { SequenceMap } from "../../base/packing/index.ts";
 import type { ConvoyEntry, ForgottenIds, StoredOutcome } from "../entry.ts";
 import type { Archive } from "../ports.ts";
 import { IdRanges, rangeOf } from "./ranges.ts";
@@ -210,7 +210,7 @@ export class Outcomes {
   /**
    * Whether a coordinator gave out an id after this node started. Then no crash of this node can have lost anything
    * about it, not even unforced records. The first watermark after the start arrives on a new link and is never older
-   * than that link (runtime/link).
+   * than that link (runtime/net/link).
    */
   isSinceStart(coordinator: NodeId, id: TransactionId): boolean {
     const first = this.firstBelow.get(coordinator);

@@ -4,7 +4,7 @@
  */
 
 import type { Input, MessageKind, ProtocolName, TransactionId } from "../../../protocols/index.ts";
-import { SequenceMap } from "../../packing/index.ts";
+import { SequenceMap } from "../../base/packing/index.ts";
 
 export interface InboxJob {
   readonly id: TransactionId;

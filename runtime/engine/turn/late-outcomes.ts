@@ -4,7 +4,7 @@
  */
 
 import type { TransactionId } from "../../../protocols/index.ts";
-import type { TimerWheel, WheelTimer } from "../../timers/index.ts";
+import type { TimerWheel, WheelTimer } from "../../base/timers/index.ts";
 
 /** The longest wait for a write, in milliseconds: well below a coordinator's wait before it repeats a decision. */
 const LATE_MS = 50;

@@ -1,8 +1,8 @@
 /** The entries of the journal's next row, and when unforced ones are written. */
 
 import type { LogRecord, Step, TransactionId } from "../../../protocols/index.ts";
-import type { TimerWheel } from "../../timers/index.ts";
-import { type WheelTimer } from "../../timers/index.ts";
+import type { TimerWheel } from "../../base/timers/index.ts";
+import { type WheelTimer } from "../../base/timers/index.ts";
 import type { Peers } from "../cluster/peers.ts";
 import type { Entry } from "../entry.ts";
 import type { Instance } from "../instance.ts";

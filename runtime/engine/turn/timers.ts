@@ -1,7 +1,7 @@
 /** The timers of machines. A turn sets them after its write, so that a slow disk uses up no timeout. */
 
 import type { Timer, TimerStep } from "../../../protocols/index.ts";
-import type { TimerWheel } from "../../timers/index.ts";
+import type { TimerWheel } from "../../base/timers/index.ts";
 import { InstanceTimer, type Instance } from "../instance.ts";
 import type { Clock, Random } from "../ports.ts";
 

@@ -51,7 +51,7 @@ elsewhere:
   - request: "calls `service.transact`"
     remedy: "use `service.atomic`"
     in: [own, branch, mysql]
-    test: test/orm/scope.test.ts
+    test: test/node/enlist/scope.test.ts
   - request: "uses a connection from before the request, or writes through another engine or alias"
     remedy: "open the session in the request, or use `nemcon.outside()`"
     in: [sqlalchemy, django, shared]

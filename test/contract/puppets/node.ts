@@ -6,7 +6,7 @@ import { connect, type AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { createPool } from "mariadb";
 import { Pool } from "pg";
-import { enlist, type Service, type EnlistOptions } from "../../../orm/index.ts";
+import { enlist, type Service, type EnlistOptions } from "../../../node/enlist/index.ts";
 import type { Untyped } from "../../integration/databases/enlist/servers.ts";
 import type { Answer, Puppet } from "../puppet.ts";
 

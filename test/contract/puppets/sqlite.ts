@@ -1,8 +1,8 @@
 /** The puppets for services on SQLite. `open` is the driver that Kysely, Drizzle and Prisma share. */
 
 import Database from "better-sqlite3";
-import { lenderOf, type SqliteOptions } from "../../../orm/enlist/adapters/sqlite/service.ts";
-import { enlist, enlistSqlite } from "../../../orm/index.ts";
+import { lenderOf, type SqliteOptions } from "../../../node/enlist/adapters/sqlite/service.ts";
+import { enlist, enlistSqlite } from "../../../node/enlist/index.ts";
 import type { Untyped } from "../../integration/databases/enlist/servers.ts";
 import { serve, texts } from "./node.ts";
 

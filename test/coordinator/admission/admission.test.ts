@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { Admission } from "../../../coordinator/admission/admission.ts";
 import { SeededRandom } from "../../../lab/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 
 interface Setting {
   /** What a participant can answer, a second. */

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { FullDisks } from "../../../coordinator/admission/full-disks.ts";
 import type { Shortage } from "../../../runtime/engine/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 

@@ -5,7 +5,7 @@ import { LocalTransactions } from "../../../coordinator/api/transactions.ts";
 import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
-import { idInBlock } from "../../../service/grpc/index.ts";
+import { idInBlock } from "../../../runtime/api/grpc/index.ts";
 import { slowDown } from "../stage/load.ts";
 import { Stage } from "../stage/stage.ts";
 import { RESULT, UPDATE } from "../stage/values.ts";

@@ -3,8 +3,8 @@
 import { expect, test } from "vitest";
 import { LocalMessages, type MessagesOptions } from "../../../coordinator/api/messages.ts";
 import type { AbortReason } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import type { MessageBatch, MessagesRequest } from "../../../runtime/values/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import type { MessageBatch, MessagesRequest } from "../../../runtime/base/values/index.ts";
 import { Stage } from "../stage/stage.ts";
 
 const request: MessagesRequest = {

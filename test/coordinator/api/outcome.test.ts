@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { outcomeOf, unpacked } from "../../../coordinator/api/outcome.ts";
-import { limits, packResults } from "../../../runtime/values/index.ts";
+import { limits, packResults } from "../../../runtime/base/values/index.ts";
 
 const id = "c.0001.00000001";
 

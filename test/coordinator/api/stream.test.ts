@@ -5,8 +5,8 @@ import { Ids } from "../../../coordinator/ids/ids.ts";
 import { RefusalPace } from "../../../coordinator/admission/pace.ts";
 import { serveStream } from "../../../coordinator/api/stream.ts";
 import { transactionId } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { packSubmits } from "../../../service/grpc/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { packSubmits } from "../../../runtime/api/grpc/index.ts";
 
 type Given = Parameters<typeof serveStream>;
 type Start = Given[1]["transactions"]["start"];

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Watchers } from "../../../coordinator/api/watchers.ts";
-import type { TransactionStatus } from "../../../service/index.ts";
+import type { TransactionStatus } from "../../../runtime/api/index.ts";
 
 const listeners = new Set<(status: TransactionStatus) => void>();
 const tell = (status: TransactionStatus) => listeners.forEach((listener) => listener(status));

@@ -6,7 +6,7 @@ import { LinkedNodes } from "../../../coordinator/cluster/linked.ts";
 import { Reconfiguration } from "../../../coordinator/cluster/reconfiguration.ts";
 import { transactionId } from "../../../protocols/index.ts";
 import type { GroupEntry, PeerRole } from "../../../runtime/engine/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 
 const at = (node: string, port: number): AcceptorAddress => ({ node, address: `x:${port}` });
 const [A1, A2, A3, A4] = [at("A1", 1), at("A2", 2), at("A3", 3), at("A4", 4)];

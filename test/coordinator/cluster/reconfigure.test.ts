@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { Answer, TransactionId } from "../../../protocols/index.ts";
 import type { Coordinator } from "../../../coordinator/coordinator.ts";
-import { idInBlock } from "../../../service/grpc/index.ts";
+import { idInBlock } from "../../../runtime/api/grpc/index.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
 

@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { Roster } from "../../../coordinator/cluster/roster.ts";
 import { RosterLinks } from "../../../participant/roster-links.ts";
-import type { Peer, RosterMember } from "../../../runtime/link/index.ts";
+import type { Peer, RosterMember } from "../../../runtime/net/link/index.ts";
 
 const peer = (node: string, address: string, role: Peer["role"] = "participant"): Peer => ({
   node,

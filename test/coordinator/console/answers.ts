@@ -3,7 +3,7 @@
 import type { Described, Unanswered } from "../../../coordinator/console/nodes.ts";
 import type { Sighting } from "../../../coordinator/console/transactions.ts";
 import type * as proto from "../../../proto/gen/index.ts";
-import { definitionOf, type AnswerOf } from "../../../runtime/operator/index.ts";
+import { definitionOf, type AnswerOf } from "../../../runtime/server/operator/index.ts";
 
 export const ID = "c.0001.00000001";
 

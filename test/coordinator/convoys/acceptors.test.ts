@@ -5,7 +5,7 @@ import { World } from "../../../lab/simulate/world/world.ts";
 import type { CoordinatorHost } from "../../../lab/simulate/world/hosts.ts";
 import { asStatement } from "../../../lab/simulate/world/work.ts";
 import type { Answer, MessageKind, TransactionId } from "../../../protocols/index.ts";
-import { packWork } from "../../../runtime/values/index.ts";
+import { packWork } from "../../../runtime/base/values/index.ts";
 
 const BOTH = ["P1", "P2"];
 let world: World;

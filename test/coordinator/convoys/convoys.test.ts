@@ -7,7 +7,7 @@ import { C } from "../../../lab/simulate/setting.ts";
 import { bytes } from "../../../lab/simulate/world/work.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
 import type { Answer, Message, TransactionId } from "../../../protocols/index.ts";
-import { consoleCalls, type FindRequest, type OperatedNode } from "../../../runtime/operator/index.ts";
+import { consoleCalls, type FindRequest, type OperatedNode } from "../../../runtime/server/operator/index.ts";
 import {
   limits,
   packResults,
@@ -15,7 +15,7 @@ import {
   unpackResults,
   unpackWork,
   type BranchOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 
 const BOTH = ["P1", "P2"];
 const sql = (statement: string): BranchOperation => ({ kind: "sql", statement, parameters: [], expectRows: null });

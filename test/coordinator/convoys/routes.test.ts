@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { memberOutcome } from "../../../coordinator/convoys/outcomes.ts";
 import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
 import type { AbortReason } from "../../../protocols/index.ts";
-import { packResults, unpackResults } from "../../../runtime/values/index.ts";
+import { packResults, unpackResults } from "../../../runtime/base/values/index.ts";
 import { Stage } from "../stage/stage.ts";
 import { branchesAt, CALENDAR_MS, COMMITTED, EARLIER_ID, RESULT, row, UNGIVEN_ID } from "../stage/values.ts";
 

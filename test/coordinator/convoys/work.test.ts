@@ -10,7 +10,7 @@ import {
   unpackWork,
   withHeading,
   type BranchOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 
 const sql = (statement = "s"): BranchOperation => ({ kind: "sql", statement, parameters: [], expectRows: null });
 const statements = (count: number) => packWork(Array.from({ length: count }, () => sql()));

@@ -5,7 +5,7 @@ import { CHECKED_STEP, firstSequenceOf, mayHaveGiven, stepAt, verdictOnId } from
 import { Ids } from "../../../coordinator/ids/ids.ts";
 import { transactionId, type ProtocolName } from "../../../protocols/index.ts";
 import { Outcomes, type IncarnationStart } from "../../../runtime/engine/index.ts";
-import { idInBlock } from "../../../service/grpc/index.ts";
+import { idInBlock } from "../../../runtime/api/grpc/index.ts";
 import { WITH_ACCEPTORS } from "../stage/cluster.ts";
 import { Stage } from "../stage/stage.ts";
 

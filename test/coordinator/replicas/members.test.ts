@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { Members } from "../../../coordinator/replicas/members.ts";
-import type { WatchedHead } from "../../../runtime/shared-journal/index.ts";
+import type { WatchedHead } from "../../../runtime/journal/shared/index.ts";
 
 const NEVER_MS = 6_000_000;
 const HEAD: WatchedHead = {

@@ -13,8 +13,8 @@ import {
   type TransactionId,
 } from "../../../protocols/index.ts";
 import type { Envelope, NodeHello } from "../../../runtime/engine/index.ts";
-import type { TraceContext } from "../../../runtime/trace-context/index.ts";
-import { unpackWork, type BranchWork } from "../../../runtime/values/index.ts";
+import type { TraceContext } from "../../../runtime/base/telemetry/trace-context/index.ts";
+import { unpackWork, type BranchWork } from "../../../runtime/base/values/index.ts";
 import { NotingJournal } from "../../runtime/engine/scripted.ts";
 import { ScriptedPeer } from "./peer.ts";
 import { CALENDAR_MS, IDLE_MS, VOTE_MS, WAITING } from "./values.ts";

@@ -1,7 +1,7 @@
 /** What scripted participants need to answer for a submit with a key. */
 
 import { assert } from "../../../protocols/index.ts";
-import { unpackWork } from "../../../runtime/values/index.ts";
+import { unpackWork } from "../../../runtime/base/values/index.ts";
 import { Stage } from "./stage.ts";
 import { branchesAt, resultOf, stored } from "./values.ts";
 

@@ -2,7 +2,7 @@
 
 import type { AbortReason, Message, NodeId } from "../../../protocols/index.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
-import { packResults, ticketAnswer, unpackWork } from "../../../runtime/values/index.ts";
+import { packResults, ticketAnswer, unpackWork } from "../../../runtime/base/values/index.ts";
 import { RESULT, stored, TOKEN } from "./values.ts";
 
 interface Refusal {

@@ -4,9 +4,9 @@ import type { BeginCall, SubmitCall, WorkCall } from "../../../coordinator/trans
 import type { KeyedCall } from "../../../coordinator/transactions/keys/keyed.ts";
 import type { OpenTransaction } from "../../../coordinator/transactions/open-transactions.ts";
 import { assert, type Answer, type TransactionId } from "../../../protocols/index.ts";
-import { packWork, ticketOperation, ticketsIn, type BranchOperation } from "../../../runtime/values/index.ts";
-import { idInBlock } from "../../../service/grpc/index.ts";
-import type { TransactionStatus } from "../../../service/index.ts";
+import { packWork, ticketOperation, ticketsIn, type BranchOperation } from "../../../runtime/base/values/index.ts";
+import { idInBlock } from "../../../runtime/api/grpc/index.ts";
+import type { TransactionStatus } from "../../../runtime/api/index.ts";
 import { ScriptedCluster } from "./cluster.ts";
 import { branchesAt, KEY, sender, WAITING } from "./values.ts";
 

@@ -3,8 +3,8 @@
 import { setImmediate } from "node:timers/promises";
 import type { Sender } from "../../../coordinator/transactions/calls.ts";
 import type { AbortReason, Answer, OutcomeRow } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
-import { packResults, packWork, type SqlOperation, type SqlValue } from "../../../runtime/values/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { packResults, packWork, type SqlOperation, type SqlValue } from "../../../runtime/base/values/index.ts";
 
 export const WAITING = "still waiting";
 export const KEY = { caller: "ann", key: "k" };

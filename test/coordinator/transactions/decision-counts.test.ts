@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { AbortStreaks } from "../../../coordinator/transactions/abort-streaks.ts";
 import { DecisionCounts } from "../../../coordinator/transactions/decision-counts.ts";
-import { Durations } from "../../../runtime/metrics/index.ts";
+import { Durations } from "../../../runtime/base/telemetry/metrics/index.ts";
 
 function counted(): DecisionCounts {
   const counts = new DecisionCounts();

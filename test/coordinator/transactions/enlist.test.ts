@@ -2,11 +2,11 @@
 
 import { beforeEach, expect, test } from "vitest";
 import type { Answer, MessageKind, TransactionId } from "../../../protocols/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { withMachines } from "../../../lab/bugs/machines.ts";
 import { C, type SimulatedWork } from "../../../lab/simulate/setting.ts";
 import { bytes, text } from "../../../lab/simulate/world/work.ts";
-import { idInBlock } from "../../../service/grpc/index.ts";
+import { idInBlock } from "../../../runtime/api/grpc/index.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
 
 /** Two-phase commit without one-shot mode, whatever else is registered. */

@@ -8,7 +8,7 @@ import {
   type ProtocolName,
   type TransactionId,
 } from "../../../protocols/index.ts";
-import type { NemconError } from "../../../runtime/errors/index.ts";
+import type { NemconError } from "../../../runtime/base/errors/index.ts";
 import { withMachines } from "../../../lab/bugs/machines.ts";
 import { C, defaultTimes } from "../../../lab/simulate/setting.ts";
 import { bytes, text } from "../../../lab/simulate/world/work.ts";

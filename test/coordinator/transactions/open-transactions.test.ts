@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { OpenTransactions, type OpenTransaction } from "../../../coordinator/transactions/open-transactions.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { Timeline } from "../../../lab/simulate/world/timeline.ts";
 
 test("calls that wait in a branch are bounded; what was taken goes on, and then more is taken", async () => {

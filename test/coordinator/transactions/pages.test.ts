@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { checkState, isIn, pageOf, type Listing } from "../../../coordinator/transactions/pages.ts";
 import { statusOfClosed } from "../../../coordinator/transactions/status.ts";
-import type { TransactionStatus } from "../../../service/index.ts";
+import type { TransactionStatus } from "../../../runtime/api/index.ts";
 import { refusalOf, row } from "../stage/values.ts";
 
 const status = (id: string, more: Partial<TransactionStatus>): TransactionStatus => ({

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { ProtocolSelector, type ProtocolSelectorOptions } from "../../../coordinator/transactions/protocol-selector.ts";
 import { protocols, type AcceptorGroup } from "../../../protocols/index.ts";
-import { NemconError, type Reason } from "../../../runtime/errors/index.ts";
+import { NemconError, type Reason } from "../../../runtime/base/errors/index.ts";
 import { withMachines } from "../../../lab/bugs/machines.ts";
 
 const group: AcceptorGroup = { version: 3, acceptors: ["A1", "A2", "A3"] };

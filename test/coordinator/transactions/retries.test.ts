@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { WaitingRetries } from "../../../coordinator/transactions/retries.ts";
-import { limits } from "../../../runtime/values/index.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
 
 test("past the limit a retry is told at once that the outcome is not known, and waits again when there is room", () => {
   const [retries, told] = [new WaitingRetries(), [] as string[]];

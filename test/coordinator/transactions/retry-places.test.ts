@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { WaitingRetries } from "../../../coordinator/transactions/retries.ts";
-import { limits } from "../../../runtime/values/index.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
 
 test.each([1, limits.waitingRetries])("%d answered retries make room for as many, and no more", (answered) => {
   const retries = new WaitingRetries();

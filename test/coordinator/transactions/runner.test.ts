@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { unlinked } from "../../../protocols/index.ts";
-import { limits } from "../../../runtime/values/index.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
 import { WITH_ACCEPTORS } from "../stage/cluster.ts";
 import type { ScriptedPeer } from "../stage/peer.ts";
 import { Stage } from "../stage/stage.ts";

@@ -1,12 +1,12 @@
 /** What a client spends over the life of a connection comes back, or is renewed: transaction ids, stream ids, open transactions. */
 import http2, { type ClientHttp2Session } from "node:http2";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { ConnectedClient } from "../../../client/client.ts";
-import { grpcDial } from "../../../client/connection/connection.ts";
-import { Connected } from "../../../client/connection/endpoint.ts";
-import type { SubmitOptions, Transaction } from "../../../client/index.ts";
-import { systemTime } from "../../../client/time.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { ConnectedClient } from "../../../node/client/client.ts";
+import { grpcDial } from "../../../node/client/connection/connection.ts";
+import { Connected } from "../../../node/client/connection/endpoint.ts";
+import type { SubmitOptions, Transaction } from "../../../node/client/index.ts";
+import { systemTime } from "../../../node/client/time.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { Cluster } from "./cluster.ts";
 
 let cluster: Cluster;

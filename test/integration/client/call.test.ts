@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Transaction } from "../../../client/index.ts";
+import type { Transaction } from "../../../node/client/index.ts";
 import { Cluster } from "./cluster.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-call-"));

@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { connect, type Client, type ConnectOptions } from "../../../client/index.ts";
+import { connect, type Client, type ConnectOptions } from "../../../node/client/index.ts";
 import { serveCoordinator, type RunningCoordinator } from "../../../coordinator/index.ts";
 import { serveParticipant, type RunningParticipant } from "../../../participant/index.ts";
-import { loadConfig } from "../../../runtime/config/index.ts";
-import { silentLog } from "../../../runtime/logs/index.ts";
+import { loadConfig } from "../../../runtime/host/config/index.ts";
+import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
 import { Proxy } from "./proxy.ts";
 
 export const participants = ["bank-a", "bank-b"] as const;

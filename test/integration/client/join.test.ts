@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
-import { connect, type Transaction } from "../../../client/index.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { AnyCoordinator } from "../../../node/client/connection/any-coordinator.ts";
+import { connect, type Transaction } from "../../../node/client/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { ADD, ExternalCluster } from "../databases/cluster.ts";
 
 const ticketAt = async (tx: Transaction, name = "a") => String((await tx.on(name).run({ ticket: {} })).rows[0]?.[0]);

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { grpcDial } from "../../../client/connection/connection.ts";
+import { grpcDial } from "../../../node/client/connection/connection.ts";
 import { portOf } from "../../../runtime/net/index.ts";
 import { Cluster } from "./cluster.ts";
 

@@ -1,10 +1,10 @@
 /** A client shows its coordinator that it is alive for as long as it may have an open transaction there. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import { ConnectedClient } from "../../../client/client.ts";
-import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
-import { grpcDial, type Dial } from "../../../client/connection/connection.ts";
-import { systemTime, Time } from "../../../client/time.ts";
+import { ConnectedClient } from "../../../node/client/client.ts";
+import { AnyCoordinator } from "../../../node/client/connection/any-coordinator.ts";
+import { grpcDial, type Dial } from "../../../node/client/connection/connection.ts";
+import { systemTime, Time } from "../../../node/client/time.ts";
 import { NEVER_MS } from "../../system/processes.ts";
 import { Cluster, until } from "./cluster.ts";
 

@@ -1,7 +1,7 @@
 /** One cluster serves all protocols at once over the same participants, each transaction with its own; what it can't run is refused. */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import type { Client, Outcome } from "../../../client/index.ts";
+import type { Client, Outcome } from "../../../node/client/index.ts";
 import { protocols, type ProtocolName } from "../../../protocols/index.ts";
 import { Cluster } from "./cluster.ts";
 

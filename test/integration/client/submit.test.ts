@@ -1,6 +1,6 @@
 /** Submits against real servers in this process. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { real, type Client, type Outcome, type SubmitOptions } from "../../../client/index.ts";
+import { real, type Client, type Outcome, type SubmitOptions } from "../../../node/client/index.ts";
 import { Cluster, type ClusterOptions } from "./cluster.ts";
 
 let cluster: Cluster;

@@ -6,7 +6,7 @@ import {
   type Outcome,
   type Transaction,
   type TransactionStatus,
-} from "../../../client/index.ts";
+} from "../../../node/client/index.ts";
 import { Cluster, until, type ClusterOptions } from "./cluster.ts";
 let cluster: Cluster;
 let client: Client;

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
-import { Connector, readPostgresAddress } from "../../../runtime/drivers/index.ts";
+import { Connector, readPostgresAddress } from "../../../runtime/databases/drivers/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { dev, type Ready } from "../../system/dev.ts";

@@ -10,8 +10,8 @@ import { WrongAnswer, type RequestName } from "../../../participant/resources/ap
 import { GrpcConnection } from "../../../participant/resources/application/grpc.ts";
 import { Application } from "../../../participant/resources/application/index.ts";
 import { branchesAnswer, endAnswer, voteAnswer } from "../../../participant/resources/application/statements.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
-import { limits } from "../../../runtime/values/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
 import { freshDirectory, nemcon, nemconAlone } from "../../cli/nemcon.ts";
 import { serveApplication } from "../../support/grpc-application.ts";
 

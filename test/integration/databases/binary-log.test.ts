@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { rightsOf } from "../../../participant/resources/mariadb/inspect.ts";
 import { replicationOf } from "../../../participant/resources/mariadb/replication.ts";
-import { shared } from "../../orm/shared.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { until } from "./cluster.ts";
 import { participantAt, sessionOf } from "./sql-parts.ts";

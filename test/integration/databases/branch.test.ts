@@ -9,8 +9,8 @@ import { ConnectionPool } from "../../../participant/resources/sql-common/pool.t
 import { SqlBranch, type SqlBranchSetting } from "../../../participant/resources/sql-common/branch.ts";
 import { statement, type DriverConnection, type SqlServer } from "../../../participant/resources/sql-common/server.ts";
 import { Refusal } from "../../../participant/sql/refusal.ts";
-import { levelComment } from "../../../runtime/sql/index.ts";
-import { unpackResults, type SqlOperation } from "../../../runtime/values/index.ts";
+import { levelComment } from "../../../runtime/databases/sql/index.ts";
+import { unpackResults, type SqlOperation } from "../../../runtime/base/values/index.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
 

@@ -4,7 +4,7 @@ import { Client } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { SqlDatabase, type SqlDatabaseOptions } from "../../../participant/resources/sql-common/database.ts";
 import { statement } from "../../../participant/resources/sql-common/server.ts";
-import { unpackResults } from "../../../runtime/values/index.ts";
+import { unpackResults } from "../../../runtime/base/values/index.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { schemas } from "./bursts/schemas.ts";
 import { onEmptyServer } from "./empty-server.ts";

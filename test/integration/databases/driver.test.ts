@@ -7,7 +7,7 @@ import * as fc from "fast-check";
 import { createConnection } from "mariadb";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { connect, type NemconError, type Result } from "../../../client/index.ts";
+import { connect, type NemconError, type Result } from "../../../node/client/index.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
 import {
   allServerKinds,

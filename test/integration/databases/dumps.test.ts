@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { BinaryLogGaps } from "../../../participant/resources/mariadb/replay-gaps.ts";
 import { nemcon } from "../../cli/nemcon.ts";
-import { shared } from "../../orm/shared.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { pageOf } from "../../system/manual/page.ts";
 import { Terminal } from "../../system/manual/terminal.ts";

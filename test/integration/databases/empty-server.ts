@@ -1,7 +1,7 @@
 /** An empty database server for a file's tests. Mutation tests run a file many times, and empty one server for each run. */
 
 import { beforeAll } from "vitest";
-import { shared } from "../../orm/shared.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { isPostgres, startServer, type DatabaseServer, type ServerKind } from "../../support/database-servers.ts";
 
 /** The worker of the mutation tests gives a hook only a second, unless the hook has its own limit. */

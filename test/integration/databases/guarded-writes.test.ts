@@ -4,14 +4,14 @@ import { describe, expect, test } from "vitest";
 import { guardOf } from "../../../participant/resources/mariadb/guard.ts";
 import { SqlDatabase } from "../../../participant/resources/sql-common/database.ts";
 import type { SqlServer } from "../../../participant/resources/sql-common/server.ts";
-import { levelComment } from "../../../runtime/sql/index.ts";
+import { levelComment } from "../../../runtime/databases/sql/index.ts";
 import {
   isNativeError,
   LOCAL_TRANSACTION,
   nativeReplyIn,
   unpackResults,
   type SqlOperation,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
 import { callOf, closing, participantAt, sessionOf, sqlOperation } from "./sql-parts.ts";

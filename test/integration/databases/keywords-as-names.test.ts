@@ -7,7 +7,7 @@ import { guardOf } from "../../../participant/resources/mariadb/guard.ts";
 import { translatorFor } from "../../../participant/resources/mariadb/statements.ts";
 import { lockFor, noLock } from "../../../participant/resources/sql-common/locks.ts";
 import { outlines } from "../../../participant/resources/sql-common/text.ts";
-import { factsOf, mysql, postgres, sqlite, type Dialect } from "../../../runtime/sql/index.ts";
+import { factsOf, mysql, postgres, sqlite, type Dialect } from "../../../runtime/databases/sql/index.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 
 /** `#` stands for the name. */
@@ -33,7 +33,7 @@ const STATEMENTS = [
 ];
 
 /** A reader can mistake only a word that its source has. */
-const READERS = "{runtime/sql/*,participant/resources/{mariadb/guard,sql-common/locks}}.ts";
+const READERS = "{runtime/databases/sql/*,participant/resources/{mariadb/guard,sql-common/locks}}.ts";
 const root = new URL("../../../", import.meta.url);
 const known = new Set(
   globSync(READERS, { cwd: root }).flatMap((file) => readFileSync(new URL(file, root), "utf8").match(/[A-Z_]+/g) ?? []),

@@ -2,7 +2,7 @@
 
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { ClusterOverview } from "../../../service/http/index.ts";
+import type { ClusterOverview } from "../../../runtime/api/http/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ExternalCluster, until } from "./cluster.ts";
 

@@ -1,7 +1,7 @@
 /** A lock or an isolation level that was asked for is given, or refused. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Transaction } from "../../../client/index.ts";
+import type { Transaction } from "../../../node/client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import {
   allServerKinds,

@@ -9,7 +9,7 @@ import {
   type ServerStatement,
 } from "../../../participant/resources/sql-common/server.ts";
 import { Refusal } from "../../../participant/sql/refusal.ts";
-import { nativeReplyIn, type OperationResult, type ParameterValue } from "../../../runtime/values/index.ts";
+import { nativeReplyIn, type OperationResult, type ParameterValue } from "../../../runtime/base/values/index.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
 import { callOf, closing, participantAt, sessionOf, sqlOperation } from "./sql-parts.ts";

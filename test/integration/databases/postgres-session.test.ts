@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { sqlServerOf } from "../../../participant/open-resource.ts";
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
 import { statement, type SqlServerOptions } from "../../../participant/resources/sql-common/server.ts";
-import type { ParameterValue } from "../../../runtime/values/index.ts";
+import type { ParameterValue } from "../../../runtime/base/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { isPgbouncerMissing, pgbouncer } from "../../support/pgbouncer.ts";
 import { until } from "./cluster.ts";

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createConnection } from "mariadb";
 import { Client, Connection } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { checkPgClient, mariadbWireOf, withMariadbSocket } from "../../../runtime/drivers/private-members.ts";
+import { checkPgClient, mariadbWireOf, withMariadbSocket } from "../../../runtime/databases/drivers/private-members.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { onEmptyServer } from "./empty-server.ts";
 import { ownershipAt } from "./sql-parts.ts";

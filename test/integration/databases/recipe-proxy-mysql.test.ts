@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { commandOf, FRAMEWORKS, isFrameworkMissing, type Framework } from "../../orm/frameworks/launch.ts";
+import { commandOf, FRAMEWORKS, isFrameworkMissing, type Framework } from "../../node/enlist/frameworks/launch.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { outboxDefinition } from "../../support/outbox.ts";
 import { at, placesFor, Sidecars, type Place } from "../../system/proxy/sidecars.ts";

@@ -4,15 +4,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import { createConnection } from "mariadb";
 import { beforeEach, describe, expect, test } from "vitest";
 import { ROWS, TABLES } from "../../contract/suite.ts";
-import { postSteps, sendJoined } from "../../orm/frameworks/joined.ts";
+import { postSteps, sendJoined } from "../../node/enlist/frameworks/joined.ts";
 import {
   FRAMEWORKS,
   isFrameworkMissing,
   startApplication,
   type Additions,
   type Framework,
-} from "../../orm/frameworks/launch.ts";
-import { shared } from "../../orm/shared.ts";
+} from "../../node/enlist/frameworks/launch.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { until } from "./cluster.ts";
 import { sharedCoordinator, sharedServer } from "./enlist/servers.ts";

@@ -4,14 +4,19 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { Client } from "../../../client/index.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import type { Client } from "../../../node/client/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { sharedPartsSite } from "../../contract/parts.ts";
 import { RESET } from "../../contract/serial.ts";
 import { TABLES } from "../../contract/suite.ts";
-import { sendJoined } from "../../orm/frameworks/joined.ts";
-import { FRAMEWORKS, isFrameworkMissing, startApplication, type Framework } from "../../orm/frameworks/launch.ts";
-import { shared } from "../../orm/shared.ts";
+import { sendJoined } from "../../node/enlist/frameworks/joined.ts";
+import {
+  FRAMEWORKS,
+  isFrameworkMissing,
+  startApplication,
+  type Framework,
+} from "../../node/enlist/frameworks/launch.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { eventually } from "../../system/processes.ts";
 import { sharedCoordinator, sharedServer } from "./enlist/servers.ts";

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { ownFolder, programOf, startService } from "../../orm/service.ts";
+import { ownFolder, programOf, startService } from "../../node/enlist/service.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { javaOrms, pythonOrms, runIn, type CommandLine } from "../../support/orms.ts";
 import { pageOf } from "../../system/manual/page.ts";
@@ -16,7 +16,7 @@ const PROGRAMS = ["with_sqlalchemy.py", "with_django.py", "Boot.java", "Tenants.
 /** A folder with all programs. */
 function project(): string {
   const folder = ownFolder();
-  for (const file of PROGRAMS) cpSync(join(root, "test/orm/services", file), join(folder, file));
+  for (const file of PROGRAMS) cpSync(join(root, "test/node/enlist/services", file), join(folder, file));
   return folder;
 }
 

@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { embed } from "../../../embedded/index.ts";
-import { OperatorStub } from "../../../runtime/grpc/index.ts";
-import { silentLog } from "../../../runtime/logs/index.ts";
+import { embed } from "../../../node/embedded/index.ts";
+import { OperatorStub } from "../../../runtime/net/grpc/index.ts";
+import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
 import { ConsoleApi, seenAt } from "../../support/console.ts";
 import { inSoak } from "../../support/counts.ts";
 import {

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { PostgresStore } from "../../../runtime/shared-journal/postgres.ts";
+import { PostgresStore } from "../../../runtime/journal/shared/postgres.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { follow } from "../../system/replicas/postgres.ts";

@@ -3,8 +3,8 @@
 import { copyFileSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { ConnectedClient } from "../../../client/client.ts";
-import { failureOfError, responseTo } from "../../../orm/enlist/requests/own-answers.ts";
+import type { ConnectedClient } from "../../../node/client/client.ts";
+import { failureOfError, responseTo } from "../../../node/enlist/requests/own-answers.ts";
 import { decisionIn } from "../../../participant/decisions.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, isPostgres, startServer, type DatabaseServer } from "../../support/database-servers.ts";

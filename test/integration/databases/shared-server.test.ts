@@ -7,7 +7,7 @@ import { PostgresTickets } from "../../../participant/resources/postgres/tickets
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
 import { SqlDatabase } from "../../../participant/resources/sql-common/database.ts";
 import { statement } from "../../../participant/resources/sql-common/server.ts";
-import { hashOfTicket } from "../../../runtime/values/index.ts";
+import { hashOfTicket } from "../../../runtime/base/values/index.ts";
 import { byTier } from "../../support/counts.ts";
 import {
   allServerKinds,

@@ -5,7 +5,7 @@ import type { ForeignBranch } from "../../../participant/resources/external/earl
 import type { WatchedPart } from "../../../participant/resources/external/tickets.ts";
 import { SqlDatabase, type SqlDatabaseOptions } from "../../../participant/resources/sql-common/database.ts";
 import { statement, type RunStatements } from "../../../participant/resources/sql-common/server.ts";
-import { hashOfTicket, unpackResults } from "../../../runtime/values/index.ts";
+import { hashOfTicket, unpackResults } from "../../../runtime/base/values/index.ts";
 import { isMissing, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
 import { onEmptyServer } from "./empty-server.ts";

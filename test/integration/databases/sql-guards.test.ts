@@ -6,7 +6,7 @@ import { ticketSchemaOf } from "../../../participant/resources/postgres/ticket-s
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
 import { Ownership, type OwnershipOptions } from "../../../participant/resources/sql-common/ownership.ts";
 import { statement, type ServerTickets } from "../../../participant/resources/sql-common/server.ts";
-import { hashOfTicket } from "../../../runtime/values/index.ts";
+import { hashOfTicket } from "../../../runtime/base/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
 

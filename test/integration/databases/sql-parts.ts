@@ -8,7 +8,7 @@ import { ServerConnection } from "../../../participant/resources/sql-common/conn
 import type { SqlDatabaseOptions } from "../../../participant/resources/sql-common/database.ts";
 import { Ownership } from "../../../participant/resources/sql-common/ownership.ts";
 import { statement, type ConnectionUse, type SqlServer } from "../../../participant/resources/sql-common/server.ts";
-import type { SqlOperation } from "../../../runtime/values/index.ts";
+import type { SqlOperation } from "../../../runtime/base/values/index.ts";
 
 const NEVER_MS = 3_600_000;
 

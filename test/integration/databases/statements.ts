@@ -1,7 +1,7 @@
 /** Random transactions over a table with a column of each type, for driver.test.ts. */
 
 import * as fc from "fast-check";
-import type { Parameter } from "../../../client/index.ts";
+import type { Parameter } from "../../../node/client/index.ts";
 
 export interface Statement {
   readonly sql: string;

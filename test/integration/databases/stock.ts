@@ -1,7 +1,7 @@
 /** A participant with a table of sales, and the rules that hold for each service that joins there explicitly. */
 
 import { expect } from "vitest";
-import type { Sell } from "../../orm/service.ts";
+import type { Sell } from "../../node/enlist/service.ts";
 import type { DatabaseServer } from "../../support/database-servers.ts";
 import { ExternalCluster, until } from "./cluster.ts";
 

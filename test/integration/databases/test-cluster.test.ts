@@ -9,9 +9,9 @@ import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { Transaction } from "../../../client/index.ts";
+import type { Transaction } from "../../../node/client/index.ts";
 import { testCluster, type TestClusterOptions } from "../../../lab/testing/index.ts";
-import { enlistSqlite } from "../../../orm/index.ts";
+import { enlistSqlite } from "../../../node/enlist/index.ts";
 import { main } from "../../support/command.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
@@ -20,10 +20,12 @@ import { installed, NPM_INSTALL, pythonOrms, runIn } from "../../support/orms.ts
 import { examplesOf } from "../../system/manual/page.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-const stubs = join(root, "test", "orm", "stubs");
+const stubs = join(root, "test", "node", "enlist", "stubs");
 const SOURCES = "--conditions=nemcon-source";
 const example = (name: string): string =>
-  ["orm/README.md#testing", "python/README.md#testing"].flatMap(examplesOf).find((each) => each.includes(name)) ?? "";
+  ["node/enlist/README.md#testing", "python/README.md#testing"]
+    .flatMap(examplesOf)
+    .find((each) => each.includes(name)) ?? "";
 
 async function opened(options: TestClusterOptions) {
   const cluster = await testCluster(options);

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Transaction } from "../../../client/index.ts";
+import type { Transaction } from "../../../node/client/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { probed, serveHttp } from "../../support/http-server.ts";
 import { callee } from "./callee.ts";

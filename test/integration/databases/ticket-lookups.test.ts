@@ -6,7 +6,7 @@ import { postgresServer } from "../../../participant/resources/postgres/resource
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
 import { statement, type RunStatements, type ServerTickets } from "../../../participant/resources/sql-common/server.ts";
 import { SqlTickets } from "../../../participant/resources/sql-common/tickets.ts";
-import { hashOfTicket } from "../../../runtime/values/index.ts";
+import { hashOfTicket } from "../../../runtime/base/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
 import { setStandbys } from "./standbys.ts";

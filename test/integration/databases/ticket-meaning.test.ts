@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { checkParticipant, configFor } from "../../../cli/doctor/database.ts";
-import { enlist } from "../../../orm/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "./callee.ts";
 import { ExternalCluster } from "./cluster.ts";

@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect, decimal } from "../../../client/index.ts";
-import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
+import { connect, decimal } from "../../../node/client/index.ts";
+import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
 import { inSoak } from "../../support/counts.ts";
 import {
   allServerKinds,

@@ -1,7 +1,7 @@
 /** The console's routes, over servers in this process. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Client } from "../../../client/index.ts";
+import type { Client } from "../../../node/client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { ConsoleApi } from "../../support/console.ts";
 import { Cluster } from "../client/cluster.ts";

@@ -6,7 +6,7 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { ownFolder } from "../../orm/service.ts";
+import { ownFolder } from "../../node/enlist/service.ts";
 import { inSoak } from "../../support/counts.ts";
 import { installed, runIn, type CommandLine } from "../../support/orms.ts";
 import { Cluster } from "../client/cluster.ts";

@@ -1,9 +1,9 @@
 /** What nemcon makes of a package's report (docs/internals/packages.md#beginning-a-transaction). */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Client } from "../../../client/index.ts";
-import { limits } from "../../../runtime/values/index.ts";
-import { Runs } from "../../../service/runs/runs.ts";
+import type { Client } from "../../../node/client/index.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
+import { Runs } from "../../../runtime/api/runs/runs.ts";
 import { ConsoleApi } from "../../support/console.ts";
 import { Cluster } from "../client/cluster.ts";
 

@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { Hono } from "hono";
 import { streamSSE } from "hono/streaming";
 import { expect, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
-import { serveSite } from "../../../service/http/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
+import { serveSite } from "../../../runtime/api/http/index.ts";
 
 test("a page is reached at one address of this machine, until it is closed", async () => {
   const [port = 0] = await freePorts(1);

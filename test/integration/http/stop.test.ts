@@ -7,12 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { AnyCoordinator } from "../../../client/connection/any-coordinator.ts";
-import type { Transaction } from "../../../client/index.ts";
+import { AnyCoordinator } from "../../../node/client/connection/any-coordinator.ts";
+import type { Transaction } from "../../../node/client/index.ts";
 import { serveParticipant, type RunningParticipant } from "../../../participant/index.ts";
-import { loadConfig } from "../../../runtime/config/index.ts";
-import { silentLog } from "../../../runtime/logs/index.ts";
-import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
+import { loadConfig } from "../../../runtime/host/config/index.ts";
+import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
+import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
 import { Cluster, until } from "../client/cluster.ts";
 
 /** A cluster where a transaction has locked the rows of bank-b. */

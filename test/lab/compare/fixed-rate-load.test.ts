@@ -1,8 +1,8 @@
 /** An outage shows in the latencies, although no client could begin anything during it. */
 
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Client } from "../../../client/index.ts";
-import { unknown } from "../../../service/index.ts";
+import type { Client } from "../../../node/client/index.ts";
+import { unknown } from "../../../runtime/api/index.ts";
 import { FixedRateLoad } from "../../../lab/compare/index.ts";
 import { latencyOf, Samples, type Answered, type Job, type Workload } from "../../../lab/index.ts";
 

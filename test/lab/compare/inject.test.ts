@@ -11,7 +11,7 @@ import { TraceTail } from "../../../lab/cluster/trace-tail.ts";
 import { LinkProxies } from "../../../lab/cluster/index.ts";
 import type { Moment, SingleFault } from "../../../lab/compare/faults.ts";
 import type { ProtocolName } from "../../../protocols/index.ts";
-import type { Fields } from "../../../trace/index.ts";
+import type { Fields } from "../../../protocols/trace/index.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-strike-"));
 afterAll(() => rmSync(directory, { recursive: true }));

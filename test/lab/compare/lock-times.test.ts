@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { BranchWatch } from "../../../lab/compare/branch-times.ts";
 import { LockTimeWatch } from "../../../lab/compare/lock-times.ts";
-import type { TraceEvent } from "../../../trace/index.ts";
+import type { TraceEvent } from "../../../protocols/trace/index.ts";
 
 const step = { kind: "step", node: "P", transaction: "T", records: [], outcome: null, sends: [], resource: [] };
 const events = {

@@ -1,11 +1,11 @@
 /** What counts against a protocol in a comparison, and what says nothing about it. */
 
 import { expect, test } from "vitest";
-import type { Outcome } from "../../../client/index.ts";
+import type { Outcome } from "../../../node/client/index.ts";
 import { BranchWatch, compared, type BranchTimes } from "../../../lab/compare/index.ts";
 import type { ComparedFaultName } from "../../../lab/compare/faults.ts";
-import { aborted, unknown } from "../../../service/index.ts";
-import { Processes, T } from "../../trace/processes.ts";
+import { aborted, unknown } from "../../../runtime/api/index.ts";
+import { Processes, T } from "../../protocols/trace/processes.ts";
 
 type Evidence = Parameters<typeof compared>[1];
 type Judgement = Evidence["judgement"];

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { splitAtTakeovers } from "../../../lab/compare/takeovers.ts";
-import { TraceFiles } from "../../../runtime/node/index.ts";
-import { traceLine, type EventDetails } from "../../../trace/index.ts";
+import { TraceFiles } from "../../../runtime/server/index.ts";
+import { traceLine, type EventDetails } from "../../../protocols/trace/index.ts";
 
 const start: EventDetails = { kind: "start", role: "coordinator", sequence: 0 };
 const durable: EventDetails = { kind: "durable", sequence: 1 };

@@ -7,7 +7,7 @@ import { modelOf, noFaults, type Model } from "../../../lab/explore/machines/mod
 import { MachineSystem } from "../../../lab/explore/machines/system.ts";
 import { judgeTrace, randomFor } from "../../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../../protocols/index.ts";
-import { mergeTraces } from "../../../trace/index.ts";
+import { mergeTraces } from "../../../protocols/trace/index.ts";
 import { byTier, firstSeed, inSoak, sampled } from "../../support/counts.ts";
 
 const WALKS = byTier({ quick: 20, ci: 40, soak: 1_000 });

@@ -15,7 +15,7 @@ import { Deliveries } from "../../../participant/messaging/deliveries.ts";
 import { TableWork } from "../../../participant/tables/operations.ts";
 import { Engine } from "../../../runtime/engine/index.ts";
 import { LockWaits } from "../../../runtime/engine/locks/waits.ts";
-import { packResults, type OperationResult } from "../../../runtime/values/index.ts";
+import { packResults, type OperationResult } from "../../../runtime/base/values/index.ts";
 import { keptSeed } from "../kept-seeds.ts";
 
 interface Mistake {

@@ -11,7 +11,7 @@ import { runSchedule } from "../../../lab/simulate/run.ts";
 import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { describeSchedule } from "../../../lab/simulate/schedule/story.ts";
-import { mergeTraces, type TraceEvent } from "../../../trace/index.ts";
+import { mergeTraces, type TraceEvent } from "../../../protocols/trace/index.ts";
 import { byTier, firstSeed, inCi } from "../../support/counts.ts";
 
 test("the same seed gives the same hash, and another one another", async () => {

@@ -21,7 +21,7 @@ import {
   type SqlValue,
   unpackResults,
   withHeading,
-} from "../../../runtime/values/index.ts";
+} from "../../../runtime/base/values/index.ts";
 import { SqliteStore } from "../../../lab/testing/store.ts";
 
 /** Branches on the first schema are planned, and those on the others are tried out (docs/internals/architecture.md). */

@@ -1,6 +1,6 @@
 /** The simulated cluster as users' tests have it (docs/use/testing.md): real databases, virtual time, faults when the test says so. */
 import { afterEach, describe, expect, test } from "vitest";
-import { TransactionAborted, type Client } from "../../../client/index.ts";
+import { TransactionAborted, type Client } from "../../../node/client/index.ts";
 import { simulatedCluster, type SimulatedCluster, type SimulatedClusterOptions } from "../../../lab/testing/index.ts";
 
 const bank = (balance: number): string =>

@@ -1,7 +1,7 @@
 /** Retries after conflicts, in virtual time. */
 
 import { expect, onTestFinished, test } from "vitest";
-import type { Transaction } from "../../../client/index.ts";
+import type { Transaction } from "../../../node/client/index.ts";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
 
 const TABLE = "CREATE TABLE t(n INTEGER); INSERT INTO t VALUES (0)";

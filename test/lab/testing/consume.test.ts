@@ -8,7 +8,7 @@ import {
   type Operation,
   type ReceivedMessage,
   type Transaction,
-} from "../../../client/index.ts";
+} from "../../../node/client/index.ts";
 import { atEveryCrash, simulatedCluster, type SimulatedCluster } from "../../../lab/testing/index.ts";
 
 let cluster: SimulatedCluster;

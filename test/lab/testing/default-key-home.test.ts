@@ -1,10 +1,10 @@
 /** The keys of enlisted services beside keys without a home, in a simulated cluster. */
 
 import { expect, onTestFinished, test } from "vitest";
-import type { Transaction, TransactOptions } from "../../../client/index.ts";
+import type { Transaction, TransactOptions } from "../../../node/client/index.ts";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
-import { keyedOptions } from "../../../orm/enlist/transactions/transact-options.ts";
-import type { EnlistedPool } from "../../../orm/enlist/core/scope-ports.ts";
+import { keyedOptions } from "../../../node/enlist/transactions/transact-options.ts";
+import type { EnlistedPool } from "../../../node/enlist/core/scope-ports.ts";
 
 const ENTRIES = "CREATE TABLE entry(who TEXT)";
 const HOMELESS = { key: "k", timeoutMs: 20_000 };

@@ -1,4 +1,4 @@
-/** The examples of client/README.md for a simulated cluster are tests, and run here as the page has them. */
+/** The examples of node/client/README.md for a simulated cluster are tests, and run here as the page has them. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { textOf } from "../../system/manual/page.ts";
 
-const page = textOf("client/README.md#a-simulated-cluster");
+const page = textOf("node/client/README.md#a-simulated-cluster");
 const source = [...page.matchAll(/```ts\n(.*?)```/gsu)]
   .map(([, example = ""]) => example)
   .join("\n")

@@ -1,7 +1,7 @@
 /** Idempotency keys in a simulated cluster with real databases and the client library. */
 
 import { expect, test } from "vitest";
-import type { Transaction } from "../../../client/index.ts";
+import type { Transaction } from "../../../node/client/index.ts";
 import { atEveryCrash, simulatedCluster, type SimulatedCluster } from "../../../lab/testing/index.ts";
 import { sampled } from "../../support/counts.ts";
 

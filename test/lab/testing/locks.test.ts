@@ -1,7 +1,7 @@
 /** `client.lock` and `fence` in virtual time: who may have a lock, and how the participants protect themselves. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { NemconError, type HeldLock, type Outcome } from "../../../client/index.ts";
+import { NemconError, type HeldLock, type Outcome } from "../../../node/client/index.ts";
 import { atEveryCrash, simulatedCluster, type SimulatedCluster } from "../../../lab/testing/index.ts";
 
 const schema = "CREATE TABLE runs (token INTEGER NOT NULL)";

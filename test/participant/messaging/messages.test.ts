@@ -1,7 +1,12 @@
 /** Topics of a participant: positions, delays, lanes, parked messages, and what is deleted, on a real file. */
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { newKey, type BranchOperation, type ConsumerLane, type MessageBatch } from "../../../runtime/values/index.ts";
+import {
+  newKey,
+  type BranchOperation,
+  type ConsumerLane,
+  type MessageBatch,
+} from "../../../runtime/base/values/index.ts";
 import { inCi } from "../../support/counts.ts";
 import { Shop } from "../shop.ts";
 

@@ -1,7 +1,7 @@
 /** Messages that are parked ahead of their cursor, and workers that have all lanes. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { ALL_LANES } from "../../../runtime/values/index.ts";
+import { ALL_LANES } from "../../../runtime/base/values/index.ts";
 import { Shop } from "../shop.ts";
 
 const place = { topic: "t", consumer: "c" };

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { DefinedOperations } from "../../../participant/operations/defined-operations.ts";
-import type { BranchOperation, SqlValue } from "../../../runtime/values/index.ts";
-import { readArguments } from "../../../service/document/index.ts";
+import type { BranchOperation, SqlValue } from "../../../runtime/base/values/index.ts";
+import { readArguments } from "../../../runtime/api/document/index.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-operations-"));
 afterAll(() => rmSync(directory, { recursive: true }));

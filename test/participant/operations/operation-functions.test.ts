@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { afterEach, expect, expectTypeOf, test } from "vitest";
 import { DefinedOperations } from "../../../participant/operations/defined-operations.ts";
 import { defineOperation, type OperationFunction } from "../../../participant/index.ts";
-import { limits, Result, type BranchOperation, type SqlValue } from "../../../runtime/values/index.ts";
+import { limits, Result, type BranchOperation, type SqlValue } from "../../../runtime/base/values/index.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../resources/sqlite/bench.ts";
 
 let bench: Bench | null = null;

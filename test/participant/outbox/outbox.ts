@@ -5,7 +5,7 @@ import { OutboxMover } from "../../../participant/outbox/mover.ts";
 import { OutboxRestores } from "../../../participant/outbox/restores.ts";
 import { OutboxTable } from "../../../participant/outbox/table.ts";
 import { openReader } from "../../../participant/resources/sqlite/queries/query.ts";
-import type { BranchOperation } from "../../../runtime/values/index.ts";
+import type { BranchOperation } from "../../../runtime/base/values/index.ts";
 import { Bench, id } from "../resources/sqlite/bench.ts";
 
 /** A table without checks, as an ORM creates it. */

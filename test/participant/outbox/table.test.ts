@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { LARGEST_ROW_BYTES, OutboxTable } from "../../../participant/outbox/table.ts";
-import { limits } from "../../../runtime/values/index.ts";
+import { limits } from "../../../runtime/base/values/index.ts";
 import { Outbox, OUTBOX } from "./outbox.ts";
 
 /** The SQL for a JSON text of so many bytes. */

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { freePorts } from "../../../runtime/process/ports.ts";
-import { ParticipantStub } from "../../../runtime/grpc/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
+import { ParticipantStub } from "../../../runtime/net/grpc/index.ts";
 import { eventually, Server } from "../../system/processes.ts";
 
 const WAIT_MS = 60_000;

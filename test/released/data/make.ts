@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { Client as PgClient } from "pg";
-import type { Client, Outcome } from "../../../client/index.ts";
+import type { Client, Outcome } from "../../../node/client/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
 import { Application } from "../../integration/databases/application.ts";
 import { serverKinds, startServer, type DatabaseServer, type ServerKind } from "../../support/database-servers.ts";

@@ -1,11 +1,11 @@
 /** The command and the library of a release, built from this repository's history. */
 
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import type { connect } from "../../../client/index.ts";
+import type { connect } from "../../../node/client/index.ts";
 
 const repository = fileURLToPath(new URL("../../../", import.meta.url));
 
@@ -19,7 +19,9 @@ export interface Release {
 /** Checks a commit out and installs its packages, once on a machine. @param commit null: the files of this clone */
 export async function releaseOf(commit: string | null): Promise<Release> {
   const root = commit === null ? repository : checkOut(commit);
-  const library = (await import(pathToFileURL(join(root, "client", "index.ts")).href)) as Pick<Release, "connect">;
+  const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const entry = join(root, exports["."].default.replace("dist/", "").replace(/js$/, "ts"));
+  const library = (await import(pathToFileURL(entry).href)) as Pick<Release, "connect">;
   return { command: join(root, "cli", "main.ts"), connect: library.connect };
 }
 

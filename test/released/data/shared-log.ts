@@ -4,7 +4,7 @@
  */
 
 import { writeFileSync } from "node:fs";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import type { DatabaseServer } from "../../support/database-servers.ts";
 import type { replicas } from "../../system/replicas/replicas.ts";
 import { POSTGRES_TABLES } from "./server-dump.ts";

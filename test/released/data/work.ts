@@ -1,6 +1,6 @@
 /** The tables of a fixture, and what each of its transactions does in them. */
 
-import type { Operation } from "../../../client/index.ts";
+import type { Operation } from "../../../node/client/index.ts";
 
 export const ACCOUNTS = 80;
 const numbers = Array.from({ length: ACCOUNTS }, (_, at) => at + 1);

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connect, type Client } from "../../../client/index.ts";
+import { connect, type Client } from "../../../node/client/index.ts";
 import { Application } from "../../integration/databases/application.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { ReleaseCluster } from "../data/cluster.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";

@@ -3,7 +3,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { makeSharedFixture, REQUEST, startOver, type SharedFixture } from "../data/shared-log.ts";
 import { replicas } from "../../system/replicas/replicas.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { LogRecord } from "../../../protocols/index.ts";
 import { Tracer, type Envelope } from "../../../runtime/engine/index.ts";
-import type { TraceEvent } from "../../../trace/index.ts";
+import type { TraceEvent } from "../../../protocols/trace/index.ts";
 import { A, B, committed, NotingJournal, notingObserver, record, SlowStore } from "./scripted.ts";
 
 const pending: Envelope = { transaction: A, protocol: "2pc", body: { kind: "pending" } };

@@ -8,7 +8,7 @@ import type { Entry } from "../../../runtime/engine/index.ts";
 import { isWhole, readEntries, readHeader, RowWriter } from "../../../runtime/journal/codec.ts";
 import { json } from "../../../runtime/journal/inspect.ts";
 import { entryText } from "../../../runtime/journal/text.ts";
-import { UnreadableBytes } from "../../../runtime/packing/index.ts";
+import { UnreadableBytes } from "../../../runtime/base/packing/index.ts";
 import { everyEntry } from "./entries.ts";
 
 const golden = (name: string): URL => new URL(`../../golden/journal/${name}`, import.meta.url);

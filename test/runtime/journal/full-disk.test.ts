@@ -5,7 +5,7 @@ import { join } from "node:path";
 
 import { afterAll, afterEach, describe, expect, onTestFinished, test } from "vitest";
 
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { SmallDisk } from "../../../lab/cluster/index.ts";
 import { prepared } from "./entries.ts";
 import { coordinatorOptions, opened, reader, refusal, write } from "./journals.ts";

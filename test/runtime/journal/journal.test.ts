@@ -5,7 +5,7 @@ import Database from "better-sqlite3";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { describeJournal, journalFile, type JournalOptions, openJournal } from "../../../runtime/journal/index.ts";
 import { RowSizes } from "../../../runtime/journal/sizes.ts";
 import { prepared } from "./entries.ts";

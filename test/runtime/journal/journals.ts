@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { onTestFinished } from "vitest";
 
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { journalFile, type JournalOptions, openJournal, type OpenedJournal } from "../../../runtime/journal/index.ts";
 import type { ReplayedRow } from "../../../runtime/journal/load.ts";
 import { type ChildTask, prepared } from "./entries.ts";

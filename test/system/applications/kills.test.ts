@@ -9,7 +9,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { SeededRandom } from "../../../lab/index.ts";
 import { GrpcConnection } from "../../../participant/resources/application/grpc.ts";
 import {
@@ -18,7 +18,7 @@ import {
   voteAnswer,
   type JsonCall,
 } from "../../../participant/resources/application/statements.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { freshDirectory } from "../../cli/nemcon.ts";
 import { ReleaseCluster } from "../../released/data/cluster.ts";
 import type { CommandLine } from "../../support/orms.ts";

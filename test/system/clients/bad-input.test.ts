@@ -7,11 +7,11 @@ import { status, type ServiceError } from "@grpc/grpc-js";
 import Database from "better-sqlite3";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import type * as proto from "../../../proto/gen/index.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
-import { NemconError, type SqlStatement, type SubmitOptions } from "../../../client/index.ts";
-import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
-import { packWork } from "../../../runtime/values/index.ts";
-import { packSubmits, unpackAnswers, type TaggedAnswer } from "../../../service/grpc/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
+import { NemconError, type SqlStatement, type SubmitOptions } from "../../../node/client/index.ts";
+import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
+import { packWork } from "../../../runtime/base/values/index.ts";
+import { packSubmits, unpackAnswers, type TaggedAnswer } from "../../../runtime/api/grpc/index.ts";
 import { Cluster, Server } from "../processes.ts";
 
 let cluster: Cluster;

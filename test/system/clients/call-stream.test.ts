@@ -1,10 +1,10 @@
 /** The calls of interactive transactions on one stream. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { CallStream } from "../../../client/connection/call-stream.ts";
-import { connect, type Client } from "../../../client/index.ts";
+import { CallStream } from "../../../node/client/connection/call-stream.ts";
+import { connect, type Client } from "../../../node/client/index.ts";
 import type * as proto from "../../../proto/gen/index.ts";
-import { CoordinatorStub, decodeStatus, services } from "../../../runtime/grpc/index.ts";
+import { CoordinatorStub, decodeStatus, services } from "../../../runtime/net/grpc/index.ts";
 import { Cluster, eventually } from "../processes.ts";
 
 let cluster: Cluster;

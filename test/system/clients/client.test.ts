@@ -1,6 +1,6 @@
 /** The client's promises while real coordinators are killed, and stopped, under it. */
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { connect, type Client, type Outcome } from "../../../client/index.ts";
+import { connect, type Client, type Outcome } from "../../../node/client/index.ts";
 import { Cluster, eventually } from "../processes.ts";
 let cluster: Cluster;
 let client: Client;

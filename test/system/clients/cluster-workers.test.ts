@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { freePorts } from "../../../runtime/process/index.ts";
+import { freePorts } from "../../../runtime/host/process/index.ts";
 import { freshDirectory } from "../../cli/nemcon.ts";
 
 test("each worker gets a free port of its own, and only one gets a named port", async () => {
@@ -19,7 +19,7 @@ test("each worker gets a free port of its own, and only one gets a named port", 
       console.log(JSON.stringify([await next(), await next()]));
       for (const worker of Object.values(cluster.workers)) worker.process.kill("SIGKILL");
     } else {
-      const { serve } = await import("${new URL("../../../runtime/port/index.ts", import.meta.url).href}");
+      const { serve } = await import("${new URL("../../../runtime/net/port/index.ts", import.meta.url).href}");
       const listen = (options) =>
         serve({ address: "127.0.0.1:0", services: [], ...options }).then(({ address }) => address, ({ reason }) => reason);
       process.send([await listen({}), await listen({ address: "${named}" }), await listen({ probes: "${probes}" })]);

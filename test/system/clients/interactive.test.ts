@@ -1,7 +1,7 @@
 /** Interactive transactions on real processes: isolation, idle time, and what a restart in the middle does. */
 
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { NemconError, TransactionAborted, type Transaction } from "../../../client/index.ts";
+import { NemconError, TransactionAborted, type Transaction } from "../../../node/client/index.ts";
 import { Cluster } from "../processes.ts";
 
 let cluster: Cluster;

@@ -1,7 +1,7 @@
 /** One row that everybody wants: each transaction gets its turn, whichever coordinator it was begun at. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect, type Client } from "../../../client/index.ts";
+import { connect, type Client } from "../../../node/client/index.ts";
 import { Cluster } from "../processes.ts";
 import { inSoak } from "../../support/counts.ts";
 

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import SqliteDatabase from "better-sqlite3";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { dev, isAlive, main, type Dev, type Ready } from "../dev.ts";
 import { pageOf } from "../manual/page.ts";
 import { eventually } from "../processes.ts";
@@ -47,7 +47,7 @@ function beside(database: string, application: string, coordinators = coordinato
   return { pid: child.pid!, said: () => printed.both, ended: once(child, "close") };
 }
 
-const library = fileURLToPath(new URL("../../../client/index.ts", import.meta.url));
+const library = fileURLToPath(new URL("../../../node/client/index.ts", import.meta.url));
 const sqlite = fileURLToPath(import.meta.resolve("better-sqlite3"));
 
 test("with the manual's command, the first migration finds no tables, and the participant serves those it makes", async () => {

@@ -3,7 +3,7 @@
 import { status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type * as proto from "../../../proto/gen/index.ts";
-import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
+import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
 import { memoryMib } from "../memory.ts";
 import { Cluster, eventually, progresses } from "../processes.ts";
 import { inSoak } from "../../support/counts.ts";

@@ -1,7 +1,7 @@
 /** The console beside very many transactions in doubt. The soak has 10,000, and prints what the answers take. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { ConsoleApi } from "../../support/console.ts";
 import { byTier } from "../../support/counts.ts";
 import { Cluster, eventually, NEVER_MS } from "../processes.ts";

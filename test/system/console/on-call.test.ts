@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/process/index.ts";
+import { freePorts } from "../../../runtime/host/process/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { ConsoleApi, lookAt } from "../../support/console.ts";

@@ -1,7 +1,7 @@
 /** The console beside acceptors, and at replicas with a shared journal. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { ConsoleApi, lookAt } from "../../support/console.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";

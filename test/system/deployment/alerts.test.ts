@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { Client as PostgresClient } from "pg";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { byTier } from "../../support/counts.ts";
 import { startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { outboxDefinition } from "../../support/outbox.ts";

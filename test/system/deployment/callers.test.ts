@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Metadata, type ServiceError } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { makeCertificates } from "../../../cli/certificates/make.ts";
-import { connect, type NemconError } from "../../../client/index.ts";
+import { connect, type NemconError } from "../../../node/client/index.ts";
 import { CHECKED_STEP } from "../../../coordinator/ids/check.ts";
 import {
   CoordinatorStub,
@@ -14,10 +14,10 @@ import {
   metadataFor,
   OperatorStub,
   ParticipantStub,
-} from "../../../runtime/grpc/index.ts";
-import { operationToProto } from "../../../service/grpc/index.ts";
+} from "../../../runtime/net/grpc/index.ts";
+import { operationToProto } from "../../../runtime/api/grpc/index.ts";
 import { securityOf, type SecurityConfig } from "../../../runtime/net/index.ts";
-import type { BranchOperation } from "../../../runtime/values/index.ts";
+import type { BranchOperation } from "../../../runtime/base/values/index.ts";
 import { eventually } from "../processes.ts";
 import { SecuredNodes, type Shown } from "./secured.ts";
 import { Stranger } from "../stranger.ts";

@@ -1,7 +1,7 @@
 /** Coordinators are stopped and started one after the other, as a deployment does it: clients notice nothing. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect, type Client, type Outcome } from "../../../client/index.ts";
+import { connect, type Client, type Outcome } from "../../../node/client/index.ts";
 import { Cluster, NEVER_MS, RECOVERY_MS, type Server } from "../processes.ts";
 
 const CLIENTS = 8;

@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import type * as proto from "../../../proto/gen/index.ts";
 import { SeededRandom } from "../../../lab/index.ts";
-import { encodeEnvelopes } from "../../../runtime/link/codec.ts";
+import { encodeEnvelopes } from "../../../runtime/net/link/codec.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
 import { Cluster } from "../processes.ts";
 import { Stranger } from "../stranger.ts";

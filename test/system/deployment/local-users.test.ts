@@ -8,9 +8,9 @@ import { connect as connectTo, createServer, type AddressInfo, type Socket } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
-import { openSocketDiagnosis, ownerInTables, userAt } from "../../../runtime/port/socket-owner.ts";
-import { freePorts } from "../../../runtime/process/index.ts";
+import { connect } from "../../../node/client/index.ts";
+import { openSocketDiagnosis, ownerInTables, userAt } from "../../../runtime/net/port/socket-owner.ts";
+import { freePorts } from "../../../runtime/host/process/index.ts";
 import { shortLog } from "../../support/command.ts";
 import { launch } from "../../support/launch.ts";
 

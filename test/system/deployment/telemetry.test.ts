@@ -277,7 +277,7 @@ test.each([
     process.env["OTEL_EXPORTER_OTLP_ENDPOINT"] = endpoint;
   });
   const client = `
-    import { connect } from ${JSON.stringify(new URL("../../../client/index.ts", import.meta.url).href)};
+    import { connect } from ${JSON.stringify(new URL("../../../node/client/index.ts", import.meta.url).href)};
     const client = connect("${own.coordinator.address}");
     const outcome = await client.submit({ branches: ${JSON.stringify([add("bank-a"), add("bank-b")])} });
     process.stderr.write(outcome.kind);

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { Transfers } from "../../../lab/compare/loads/transfers.ts";
 import { WatchedDatabase } from "../../../lab/compare/postgres/database.ts";
 import { ComparedPostgres, requirePostgres } from "../../../lab/compare/postgres/server.ts";
-import { freePorts } from "../../../runtime/process/index.ts";
+import { freePorts } from "../../../runtime/host/process/index.ts";
 
 const [port = 0] = await freePorts(1);
 const database = new WatchedDatabase("bank", new ComparedPostgres(await requirePostgres("This test"), port, tmpdir()));

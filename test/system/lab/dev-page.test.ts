@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { ClusterView } from "../../../service/http/index.ts";
+import type { ClusterView } from "../../../runtime/api/http/index.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { expectFit } from "../../support/console.ts";
 import { dev, isAlive, main, type Dev, type Ready } from "../dev.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Outcome } from "../../../client/index.ts";
+import type { Outcome } from "../../../node/client/index.ts";
 import { Cluster, eventually, Server } from "../processes.ts";
 
 let cluster: Cluster;

@@ -6,8 +6,8 @@ import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { SeededRandom } from "../../../lab/index.ts";
-import { messagePacket } from "../../../runtime/link/packet.ts";
-import { LINK_PREFACE } from "../../../runtime/link/socket.ts";
+import { messagePacket } from "../../../runtime/net/link/packet.ts";
+import { LINK_PREFACE } from "../../../runtime/net/link/socket.ts";
 import { memoryMib } from "../memory.ts";
 import { Cluster, NEVER_MS } from "../processes.ts";
 

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { openJournal } from "../../../runtime/journal/index.ts";
 import { readBooks } from "../books.ts";
 import { Cluster, eventually } from "../processes.ts";

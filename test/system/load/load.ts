@@ -7,7 +7,7 @@
 import { createInterface } from "node:readline";
 // By the clock: this process makes load, and asserts nothing.
 import { setInterval as ticks, setTimeout as passes } from "node:timers/promises";
-import { connect, NemconError } from "../../../client/index.ts";
+import { connect, NemconError } from "../../../node/client/index.ts";
 import { SeededRandom } from "../../../lab/index.ts";
 
 export interface Orders {

@@ -4,10 +4,10 @@
  */
 
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { Connected } from "../../../client/connection/endpoint.ts";
-import { connect, type Outcome, type SubmitOptions, type Transaction } from "../../../client/index.ts";
+import { Connected } from "../../../node/client/connection/endpoint.ts";
+import { connect, type Outcome, type SubmitOptions, type Transaction } from "../../../node/client/index.ts";
 import { randomFor } from "../../../lab/random.ts";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { liveBytes } from "../memory.ts";
 
 export interface ClientOptions {

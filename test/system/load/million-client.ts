@@ -3,7 +3,7 @@
  * workload, writes a line of JSON for each hundredth of them, waits for the end of its stdin, and judges.
  */
 
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { answerTo, askAgain, KeyValue, type Answered, type Bank } from "../../../lab/index.ts";
 
 export interface LoadOptions {

@@ -13,7 +13,7 @@ import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Verdict } from "../../../lab/index.ts";
-import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
+import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
 import { workloadOf, type LoadOptions, type Progress } from "./million-client.ts";
 import { memoryMib } from "../memory.ts";
 import { Cluster } from "../processes.ts";

@@ -7,7 +7,7 @@ import { hash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connect, type Client } from "../../../client/index.ts";
+import { connect, type Client } from "../../../node/client/index.ts";
 import { freshDirectory } from "../../cli/nemcon.ts";
 import { Cluster, NEVER_MS } from "../processes.ts";
 import { Stubs } from "../stubs.ts";

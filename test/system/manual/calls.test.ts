@@ -1,4 +1,4 @@
-/** Runs the examples for gRPC in docs/use/calls.md and orm/README.md as they are written. */
+/** Runs the examples for gRPC in docs/use/calls.md and node/enlist/README.md as they are written. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -9,13 +9,13 @@ import { compileFunction } from "node:vm";
 import * as grpc from "@grpc/grpc-js";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { enlist } from "../../../orm/index.ts";
-import { freePorts } from "../../../runtime/process/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
+import { freePorts } from "../../../runtime/host/process/index.ts";
 import { bytesOf, grpcClient, SELL } from "../../integration/databases/enlist/grpc.ts";
 import type { Untyped } from "../../integration/databases/enlist/servers.ts";
 import { sharedShops } from "../../integration/databases/enlist/shop.ts";
-import { patchingHttp } from "../../orm/globals.ts";
-import { refuse } from "../../orm/recording.ts";
+import { patchingHttp } from "../../node/enlist/globals.ts";
+import { refuse } from "../../node/enlist/recording.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { installed, NPM_INSTALL } from "../../support/orms.ts";
 import { supportPackages } from "../../support/queues.ts";
@@ -28,7 +28,7 @@ service Shop { rpc Sell (Item) returns (Item); }`;
 const ITEM = "\n\u0001a";
 
 const example = (words: string) =>
-  ["docs/use/calls.md", "orm/README.md#grpc-servers"].flatMap(examplesOf).find((each) => each.includes(words))!;
+  ["docs/use/calls.md", "node/enlist/README.md#grpc-servers"].flatMap(examplesOf).find((each) => each.includes(words))!;
 
 /** @param given the variables that the code uses @param result the variable to return */
 function run(code: string, given: Readonly<Record<string, unknown>>, result: string): Promise<Untyped> {

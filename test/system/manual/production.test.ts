@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { setStandbys } from "../../integration/databases/standbys.ts";
 import { hasManyLoopbacks } from "../deployment/containers.ts";
 import { managedWithStandby, restartWith, upgrade } from "./managed-postgres.ts";

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { startServer } from "../../support/database-servers.ts";
 import { nodeOrms } from "../../support/orms.ts";
 import { examplesOf, pageOf } from "./page.ts";

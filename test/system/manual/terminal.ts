@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { onTestFinished } from "vitest";
 import { removeFolder } from "../../../tools/clean-up.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { main, shortLog } from "../../support/command.ts";
 import { eventually, RECOVERY_MS } from "../processes.ts";
 
@@ -27,7 +27,7 @@ export class Terminal {
   private runs = 0;
 
   constructor() {
-    const library = new URL("../../../client/index.ts", import.meta.url).href;
+    const library = new URL("../../../node/client/index.ts", import.meta.url).href;
     this.write(
       "node_modules/nemcon/package.json",
       '{ "type": "module", "exports": { ".": "./index.js", "./orm": "./orm.js" } }',

@@ -1,7 +1,7 @@
 /** The examples of the page on tickets run as they stand. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { startServer } from "../../support/database-servers.ts";
 import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
@@ -18,7 +18,7 @@ test("a service joins with its own connection, with the library, and over HTTP",
   const participants = ["orders", "stock"].map((name) => `--participant ${name}=${postgres.urlOf(name)}`).join(" ");
   await terminal.dev(`nemcon dev --acceptors 0 --coordinators 1 ${participants}`);
   const page = pageOf(
-    "client/README.md#calling-a-service-with-a-ticket",
+    "node/client/README.md#calling-a-service-with-a-ticket",
     "docs/reference/tickets.md#the-callee-on-postgresql#the-callee-through-the-coordinator#without-the-library",
   );
   const pool = `import { createServer } from "node:http";\nimport pg from "${import.meta.resolve("pg")}";

@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { natsProgram, NatsServer } from "../../support/nats.ts";
 import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
@@ -20,7 +20,7 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   const terminal = new Terminal();
   await terminal.dev(`${SMALL} --customers 10`);
 
-  const client = pageOf("client/README.md#connecting#a-whole-transaction-in-one-call#step-by-step");
+  const client = pageOf("node/client/README.md#connecting#a-whole-transaction-in-one-call#step-by-step");
   await terminal.save(client("connect(") + client("submit(") + client("transact("), "client.mts");
   expect(await terminal.run("node client.mts")).toMatch(/^\[ \{ balance: \d+ \} \]\n\d+\n$/);
 

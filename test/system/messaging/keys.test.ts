@@ -1,7 +1,7 @@
 /** An idempotency key: a request that is sent again changes nothing, and gets the first one's answer. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connect, NemconError, type Client, type Outcome } from "../../../client/index.ts";
+import { connect, NemconError, type Client, type Outcome } from "../../../node/client/index.ts";
 import { Cluster, eventually, NEVER_MS } from "../processes.ts";
 import { inSoak } from "../../support/counts.ts";
 

@@ -3,7 +3,7 @@
  * twice, under a fence. Between the two, every so often, it stops the whole process, until the test continues it.
  */
 
-import { connect, NemconError, type HeldLock, type Outcome } from "../../../client/index.ts";
+import { connect, NemconError, type HeldLock, type Outcome } from "../../../node/client/index.ts";
 
 export interface LockHolderOptions {
   readonly address: string;

@@ -4,7 +4,7 @@ import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect, type Client } from "../../../client/index.ts";
+import { connect, type Client } from "../../../node/client/index.ts";
 import { Cluster, eventually, main, NEVER_MS } from "../processes.ts";
 
 const update = "UPDATE checking SET balance = balance + 1 WHERE customer = ?";

@@ -1,7 +1,7 @@
 /** What concurrent transactions see of each other across banks, and how long they wait. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { TransactionAborted } from "../../../client/index.ts";
+import { TransactionAborted } from "../../../node/client/index.ts";
 import { SeededRandom } from "../../../lab/index.ts";
 import { Cluster, eventually } from "../processes.ts";
 

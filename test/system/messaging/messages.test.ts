@@ -1,7 +1,7 @@
 /** Messages travel in transactions: sent with the data, and handled with the effect. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect, type Client, type ReceivedMessage } from "../../../client/index.ts";
+import { connect, type Client, type ReceivedMessage } from "../../../node/client/index.ts";
 import { Cluster } from "../processes.ts";
 
 let cluster: Cluster;

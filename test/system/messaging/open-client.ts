@@ -1,6 +1,6 @@
 /** A process with an open transaction: `open-client.ts ADDRESS CUSTOMER`. It says when it holds the row, and waits. */
 
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 
 const [address = "", customer = ""] = process.argv.slice(2);
 const transaction = await connect(address).begin();

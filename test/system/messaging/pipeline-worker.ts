@@ -1,6 +1,6 @@
 /** A worker of a pipeline, as a process of its own: books each message, and tells the next stage. */
 
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 
 const [, , addresses = "", topic = "", at = "", to = ""] = process.argv;
 const client = connect(addresses.split(","), { defaultTimeoutMs: 60_000 });

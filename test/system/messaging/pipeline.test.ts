@@ -8,7 +8,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect, newKey, type Client } from "../../../client/index.ts";
+import { connect, newKey, type Client } from "../../../node/client/index.ts";
 import { Cluster, progresses } from "../processes.ts";
 import { inSoak } from "../../support/counts.ts";
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { connect, type Client, type Transaction } from "../../../client/index.ts";
+import { connect, type Client, type Transaction } from "../../../node/client/index.ts";
 import { randomFor } from "../../../lab/random.ts";
 import { ReleaseCluster } from "../../released/data/cluster.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";

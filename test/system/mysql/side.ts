@@ -3,7 +3,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { startPuppet, type Puppet } from "../../contract/puppet.ts";
 import { startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { pythonOrms, type CommandLine } from "../../support/orms.ts";

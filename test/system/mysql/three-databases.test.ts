@@ -1,7 +1,7 @@
 /** Spring on MySQL calls Django on PostgreSQL, which calls Rails on SQLite, with shared journals and TLS to MySQL too. */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { isFrameworkMissing } from "../../orm/frameworks/launch.ts";
+import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { keyedOrders } from "../proxy/keyed-orders.ts";
 import { Services } from "../proxy/recipes.ts";

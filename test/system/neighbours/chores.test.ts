@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { postgresPrograms } from "../../../lab/bench/databases/postgres-server.ts";
-import { enlist } from "../../../orm/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
 import { ExternalCluster } from "../../integration/databases/cluster.ts";
 import { condaPrograms } from "../../support/conda.ts";
 import { coveredWith, covering, inSoak } from "../../support/counts.ts";

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { embed } from "../../../embedded/index.ts";
-import { silentLog } from "../../../runtime/logs/index.ts";
+import { embed } from "../../../node/embedded/index.ts";
+import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
 import { eventually } from "../processes.ts";
 
 const root = new URL("../../../", import.meta.url);
@@ -21,7 +21,7 @@ const PRELUDE = `
   import { once } from "node:events";
   import fs from "node:fs";
   import { DatabaseSync } from "node:sqlite";
-  import { embed } from "${new URL("embedded/index.ts", root).href}";
+  import { embed } from "${new URL("node/embedded/index.ts", root).href}";
   const names = ${JSON.stringify(NAMES)};
   const withFunctions = { operations: { nothing: { arguments: {}, run() {} } } };
   let [client, id] = [null, 0];

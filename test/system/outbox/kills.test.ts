@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { RemoteCoordinator } from "../../../client/connection/coordinator.ts";
+import { RemoteCoordinator } from "../../../node/client/connection/coordinator.ts";
 import { randomFor } from "../../../lab/random.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { launch } from "../../support/launch.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { randomFor } from "../../../lab/random.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
 import { launch } from "../../support/launch.ts";

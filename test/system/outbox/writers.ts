@@ -5,7 +5,7 @@ import Database from "better-sqlite3";
 import { createConnection } from "mariadb";
 import { Client } from "pg";
 import type { SeededRandom } from "../../../lab/random.ts";
-import { databaseKindOf } from "../../../runtime/values/index.ts";
+import { databaseKindOf } from "../../../runtime/base/values/index.ts";
 
 export const SENT = "CREATE TABLE sent (message_key varchar(20), n int, PRIMARY KEY (message_key, n))";
 

@@ -11,8 +11,8 @@ import {
   takeMessages,
   type Ending,
 } from "../../integration/databases/enlist/servers.ts";
-import { shared } from "../../orm/shared.ts";
-import { connect } from "../../../client/index.ts";
+import { shared } from "../../node/enlist/shared.ts";
+import { connect } from "../../../node/client/index.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import type { CommandLine } from "../../support/orms.ts";
 import { outboxDefinition } from "../../support/outbox.ts";

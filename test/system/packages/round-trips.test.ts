@@ -2,8 +2,13 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { sharedCoordinator, sharedServer } from "../../integration/databases/enlist/servers.ts";
-import { postSteps, sendJoined, type Caller } from "../../orm/frameworks/joined.ts";
-import { FRAMEWORKS, isFrameworkMissing, startApplication, type Application } from "../../orm/frameworks/launch.ts";
+import { postSteps, sendJoined, type Caller } from "../../node/enlist/frameworks/joined.ts";
+import {
+  FRAMEWORKS,
+  isFrameworkMissing,
+  startApplication,
+  type Application,
+} from "../../node/enlist/frameworks/launch.ts";
 import { countedWire } from "../../support/counted-wire.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { eventually } from "../processes.ts";

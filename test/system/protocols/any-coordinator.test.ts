@@ -5,10 +5,10 @@
 
 import { afterEach, expect, test } from "vitest";
 import type * as proto from "../../../proto/gen/index.ts";
-import { streamMetadata } from "../../../client/connection/connection.ts";
-import { connect, type Client, type Outcome } from "../../../client/index.ts";
-import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
-import { idInBlock } from "../../../service/grpc/index.ts";
+import { streamMetadata } from "../../../node/client/connection/connection.ts";
+import { connect, type Client, type Outcome } from "../../../node/client/index.ts";
+import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
+import { idInBlock } from "../../../runtime/api/grpc/index.ts";
 import { contradictions, readBooks } from "../books.ts";
 import { Cluster, eventually, progresses } from "../processes.ts";
 import { settingFor } from "../settings.ts";

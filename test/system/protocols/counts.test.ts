@@ -7,7 +7,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { judgeTrace, type Judgement } from "../../../lab/index.ts";
 import { protocols, type ProtocolName } from "../../../protocols/index.ts";
-import { countsOf, type Counts } from "../../../trace/index.ts";
+import { countsOf, type Counts } from "../../../protocols/trace/index.ts";
 import { shareOf } from "../../../lab/compare/index.ts";
 import { tracesOf } from "../checks.ts";
 import { costOf, placements, topologies, type Placement, type Topology } from "./costs.ts";

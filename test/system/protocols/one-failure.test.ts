@@ -1,7 +1,7 @@
 /** One failure stays one failure: a dead acceptor delays nobody, and a dead participant costs its own transactions alone. */
 
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connect, type Client, type Outcome } from "../../../client/index.ts";
+import { connect, type Client, type Outcome } from "../../../node/client/index.ts";
 import { Cluster, NEVER_MS } from "../processes.ts";
 
 const CLIENTS = 20;

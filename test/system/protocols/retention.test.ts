@@ -3,8 +3,8 @@
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { Outcome } from "../../../client/index.ts";
-import { CoordinatorStub } from "../../../runtime/grpc/index.ts";
+import type { Outcome } from "../../../node/client/index.ts";
+import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
 import { Cluster, eventually, type Server } from "../processes.ts";
 
 let cluster: Cluster;

@@ -1,7 +1,7 @@
 /** Traces of real processes: what a commit costs, read off the files that the servers write. */
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { countsOf, type TraceEvent } from "../../../trace/index.ts";
+import { countsOf, type TraceEvent } from "../../../protocols/trace/index.ts";
 import { tracesOf } from "../checks.ts";
 import { Cluster, NEVER_MS } from "../processes.ts";
 import { shareOf } from "../../../lab/compare/index.ts";

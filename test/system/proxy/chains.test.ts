@@ -2,7 +2,7 @@
  * Every recipe as the caller, in the middle and at the end of a chain, beside an enlisted service. After each case all
  * databases of the chain have the order once, or none has it.
  *
- * A request lists its steps (test/orm/frameworks/launch.ts). All services know SQL, CALL, PUT, DIE and RAISE, and ignore the
+ * A request lists its steps (test/node/enlist/frameworks/launch.ts). All services know SQL, CALL, PUT, DIE and RAISE, and ignore the
  * status of a call.
  */
 
@@ -13,7 +13,7 @@ import { request, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { isFrameworkMissing } from "../../orm/frameworks/launch.ts";
+import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
 import { byTier, covering, inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { eventually, RECOVERY_MS } from "../processes.ts";

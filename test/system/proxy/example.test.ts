@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { commandOf, isFrameworkMissing } from "../../orm/frameworks/launch.ts";
+import { commandOf, isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
 import { launch } from "../../support/launch.ts";
 import { examplesOf, pageOf } from "../manual/page.ts";
 import { Application } from "./application.ts";

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { isFrameworkMissing } from "../../orm/frameworks/launch.ts";
+import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";

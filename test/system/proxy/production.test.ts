@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { isFrameworkMissing } from "../../orm/frameworks/launch.ts";
+import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { keyedOrders } from "./keyed-orders.ts";
 import { Services } from "./recipes.ts";

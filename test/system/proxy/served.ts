@@ -5,7 +5,7 @@
 
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { main } from "../../support/command.ts";
 import type { DatabaseServer } from "../../support/database-servers.ts";
 import { Server } from "../processes.ts";

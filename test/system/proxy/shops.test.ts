@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { commandOf, FRAMEWORKS, isFrameworkMissing, type Framework } from "../../orm/frameworks/launch.ts";
+import { commandOf, FRAMEWORKS, isFrameworkMissing, type Framework } from "../../node/enlist/frameworks/launch.ts";
 import { byTier } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { eventually } from "../processes.ts";

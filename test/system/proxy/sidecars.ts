@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import type { DatabaseServer } from "../../support/database-servers.ts";
 import { launch, type Running } from "../../support/launch.ts";
 import { eventually, Server } from "../processes.ts";

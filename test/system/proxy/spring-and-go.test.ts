@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { startPuppet, type Puppet } from "../../contract/puppet.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import type { CommandLine } from "../../support/orms.ts";

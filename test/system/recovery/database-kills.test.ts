@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { Outcome } from "../../../client/index.ts";
+import type { Outcome } from "../../../node/client/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { covering, inSoak } from "../../support/counts.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { Cluster, eventually, main, Server } from "../processes.ts";

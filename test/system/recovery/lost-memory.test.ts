@@ -3,7 +3,7 @@
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { NemconError } from "../../../runtime/errors/index.ts";
+import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { acceptJournal } from "../../../runtime/journal/index.ts";
 import { Cluster, eventually, type Server } from "../processes.ts";
 

@@ -5,12 +5,12 @@ import { copyFileSync, cpSync, mkdirSync, readdirSync, readFileSync, renameSync,
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { connect, type Client, type Operation } from "../../../client/index.ts";
-import { embed } from "../../../embedded/index.ts";
-import type { RestoredReport } from "../../../recovery/index.ts";
+import { connect, type Client, type Operation } from "../../../node/client/index.ts";
+import { embed } from "../../../node/embedded/index.ts";
+import type { RestoredReport } from "../../../cli/recovery/index.ts";
 import { describeJournal, readCopy } from "../../../runtime/journal/index.ts";
-import { silentLog } from "../../../runtime/logs/index.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { freshDirectory, nemcon } from "../../cli/nemcon.ts";
 import { shortLog } from "../../support/command.ts";
 import { condaPrograms } from "../../support/conda.ts";

@@ -1,7 +1,7 @@
 /** A branch in doubt that a person ends, over real processes: told what it breaks, never without a reason, reported, kept until it is looked after. */
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { OperatorStub } from "../../../runtime/grpc/index.ts";
+import { OperatorStub } from "../../../runtime/net/grpc/index.ts";
 import { nemcon, type Finished } from "../../cli/nemcon.ts";
 import { Cluster, eventually } from "../processes.ts";
 import { Stubs } from "../stubs.ts";

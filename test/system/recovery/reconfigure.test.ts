@@ -6,7 +6,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { judgeTrace } from "../../../lab/index.ts";
 import { describeJournal } from "../../../runtime/journal/inspect.ts";
 import { nemcon, type Finished } from "../../cli/nemcon.ts";

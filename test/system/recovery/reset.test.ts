@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { freshDirectory, nemcon, serving, start } from "../../cli/nemcon.ts";
 import { eventually } from "../processes.ts";
 

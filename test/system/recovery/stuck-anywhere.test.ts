@@ -4,7 +4,7 @@
  */
 
 import { afterEach, expect, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { Cluster, eventually } from "../processes.ts";
 

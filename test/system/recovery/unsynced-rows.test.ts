@@ -4,9 +4,9 @@ import { closeSync, globSync, openSync, readFileSync, readSync, rmSync, writeSyn
 import { join } from "node:path";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { connect, type Client, type Outcome, type Transaction } from "../../../client/index.ts";
-import { enlist } from "../../../orm/index.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { connect, type Client, type Outcome, type Transaction } from "../../../node/client/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { freshDirectory } from "../../cli/nemcon.ts";
 import { sharedServer } from "../../integration/databases/enlist/servers.ts";
 import { inSoak } from "../../support/counts.ts";

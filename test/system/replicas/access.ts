@@ -5,7 +5,7 @@ import { request as plainRequest, type IncomingMessage } from "node:http";
 import { request as secureRequest } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { connect, type Client, type ConnectOptions } from "../../../client/index.ts";
+import { connect, type Client, type ConnectOptions } from "../../../node/client/index.ts";
 import type { TlsFiles } from "../../../runtime/net/index.ts";
 import { RECOVERY_MS } from "../processes.ts";
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
-import type { Client, ConnectOptions } from "../../../client/index.ts";
+import type { Client, ConnectOptions } from "../../../node/client/index.ts";
 import { randomFor } from "../../../lab/random.ts";
 import type { Access } from "./access.ts";
 import { History } from "./history.ts";

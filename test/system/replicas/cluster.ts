@@ -5,9 +5,9 @@
 
 import { Pool } from "pg";
 import { expect, onTestFinished } from "vitest";
-import { enlist } from "../../../orm/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
 import { LinkProxies } from "../../../lab/cluster/link-proxies.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { haproxy } from "../../support/haproxy.ts";
 import { wayTo } from "./network.ts";

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
-import type { Client } from "../../../client/index.ts";
-import { enlist } from "../../../orm/index.ts";
-import { patchingHttp } from "../../orm/globals.ts";
+import type { Client } from "../../../node/client/index.ts";
+import { enlist } from "../../../node/enlist/index.ts";
+import { patchingHttp } from "../../node/enlist/globals.ts";
 import type { Cluster } from "./cluster.ts";
 
 const INSERT = "INSERT INTO entry VALUES ($1)";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
-import type { Client } from "../../../client/index.ts";
+import type { Client } from "../../../node/client/index.ts";
 import { progresses } from "../processes.ts";
 import { Callers, PATIENT } from "./callers.ts";
 import type { Cluster } from "./cluster.ts";

@@ -1,8 +1,8 @@
 /** Clients that compete for locks of `orders`, and write with their tokens. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Client, Operation } from "../../../client/index.ts";
-import type { LockHolding } from "../../../service/index.ts";
+import type { Client, Operation } from "../../../node/client/index.ts";
+import type { LockHolding } from "../../../runtime/api/index.ts";
 import type { Callers } from "./callers.ts";
 
 const INSERT = "INSERT INTO fenced (lock, token) VALUES (?, ?)";

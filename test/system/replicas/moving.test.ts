@@ -2,7 +2,7 @@
 
 import { cpSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { follow } from "./postgres.ts";

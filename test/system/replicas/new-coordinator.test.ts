@@ -1,7 +1,7 @@
 /** A coordinator that is added answers as the others do. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { replicas } from "./replicas.ts";
 

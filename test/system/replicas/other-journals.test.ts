@@ -3,7 +3,7 @@
 import { existsSync, globSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { replicas, type ReplicaProcess } from "./replicas.ts";

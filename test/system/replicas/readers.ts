@@ -1,7 +1,7 @@
 /** Asks any coordinator about transactions and keys: mostly the newest, which are under way, and at times old ones. */
 
-import type { Client } from "../../../client/index.ts";
-import type { TransactionStatus } from "../../../service/index.ts";
+import type { Client } from "../../../node/client/index.ts";
+import type { TransactionStatus } from "../../../runtime/api/index.ts";
 import type { Callers } from "./callers.ts";
 
 /** A reader soon gives up on a coordinator that is paused, and asks another one. */

@@ -1,7 +1,7 @@
 /** The store of the journals is copied, goes back, or gets a second primary (protocols §A.21). */
 
 import { describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { wayTo } from "./network.ts";

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { LinkProxies } from "../../../lab/cluster/link-proxies.ts";
 import { nemcon, nemconAlone } from "../../cli/nemcon.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
@@ -12,7 +12,7 @@ import { startPrometheus } from "../../support/prometheus.ts";
 import { hasManyLoopbacks } from "../deployment/containers.ts";
 import { cutBetween } from "./network.ts";
 import { ReplicaProcess, replicas } from "./replicas.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 
 const SERVICES = ["orders", "stock"];
 const PASSWORD = "never-shown";

@@ -4,14 +4,14 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { AMBIGUOUS_EFFECT } from "../../../orm/enlist/effects/local-effects.ts";
+import { AMBIGUOUS_EFFECT } from "../../../node/enlist/effects/local-effects.ts";
 import { rules, type ContractCase } from "../../contract/cases.ts";
 import { PLANNED_ABORT, play, requestsOf } from "../../contract/play.ts";
 import { sqlitePuppets } from "../../contract/puppets/sqlite.ts";
 import { inDialect, RESET, SCHEMA, serialEnds, tablesIn } from "../../contract/serial.ts";
 import { choicesOf } from "../../contract/suite.ts";
 import { sharedOrms, takeMessages } from "../../integration/databases/enlist/servers.ts";
-import { shared } from "../../orm/shared.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { coveredWith } from "../../support/counts.ts";
 import { openSite } from "./site.ts";
 

@@ -4,7 +4,7 @@ import { chmodSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connect, type Client, type Outcome } from "../../../client/index.ts";
+import { connect, type Client, type Outcome } from "../../../node/client/index.ts";
 import { migrationPhase } from "../../../participant/resources/sqlite/migration/lock.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
 import { freshDirectory, nemcon, start, type Running } from "../../cli/nemcon.ts";

@@ -6,10 +6,10 @@ import { setTimeout as delay } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import Database from "better-sqlite3";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { enlist, enlistSqlite, kyselyDialect, type Service } from "../../../orm/index.ts";
+import { enlist, enlistSqlite, kyselyDialect, type Service } from "../../../node/enlist/index.ts";
 import { knexSqlite } from "../../contract/puppets/sqlite.ts";
 import { carelessCaller, sharedOrms, type Ending, type Untyped } from "../../integration/databases/enlist/servers.ts";
-import { shared } from "../../orm/shared.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { examplesOf } from "../manual/page.ts";
 import { openSite } from "./site.ts";
 

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
-import type { PartScript, SqlValue } from "../../../runtime/values/index.ts";
+import { connect } from "../../../node/client/index.ts";
+import type { PartScript, SqlValue } from "../../../runtime/base/values/index.ts";
 import {
   Dice,
   randomShape,

@@ -6,7 +6,7 @@
 import { createServer, type IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
 import Database from "better-sqlite3";
-import type { PartScript } from "../../../runtime/values/index.ts";
+import type { PartScript } from "../../../runtime/base/values/index.ts";
 import { runAsPart } from "../../support/parts.ts";
 
 const [file, port, url] = process.argv.slice(2);

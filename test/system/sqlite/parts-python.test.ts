@@ -4,7 +4,7 @@ import { describe } from "vitest";
 import { describeParts, sharedPartsSite } from "../../contract/parts.ts";
 import { startPuppet } from "../../contract/puppet.ts";
 import { foreignPuppets } from "../../contract/puppets/foreign.ts";
-import { shared } from "../../orm/shared.ts";
+import { shared } from "../../node/enlist/shared.ts";
 import { coveredWith } from "../../support/counts.ts";
 
 const ORMS = ["sqlalchemy", "django"] as const;

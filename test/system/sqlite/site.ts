@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { connect } from "../../../client/index.ts";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { connect } from "../../../node/client/index.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { eventually, main, Server } from "../processes.ts";
 
 /** The driver's own name for this type can't stand in a declaration. */

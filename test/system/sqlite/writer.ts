@@ -2,10 +2,10 @@
 
 import { createInterface } from "node:readline";
 import Database from "better-sqlite3";
-import { connect } from "../../../client/index.ts";
-import { lenderOf } from "../../../orm/enlist/adapters/sqlite/service.ts";
-import { WriteTurn } from "../../../orm/enlist/routes/sqlite/write-turn.ts";
-import { enlistSqlite } from "../../../orm/index.ts";
+import { connect } from "../../../node/client/index.ts";
+import { lenderOf } from "../../../node/enlist/adapters/sqlite/service.ts";
+import { WriteTurn } from "../../../node/enlist/routes/sqlite/write-turn.ts";
+import { enlistSqlite } from "../../../node/enlist/index.ts";
 import { runProgram } from "./programs.ts";
 
 const [file, address, planted] = process.argv.slice(2);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "pg";
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../client/index.ts";
+import { connect } from "../../../node/client/index.ts";
 import { until } from "../../integration/databases/cluster.ts";
 import { sharedServer } from "../../integration/databases/enlist/servers.ts";
 import { ReleaseCluster } from "../../released/data/cluster.ts";

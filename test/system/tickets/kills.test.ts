@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
-import { freePorts } from "../../../runtime/process/ports.ts";
+import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { ReleaseCluster } from "../../released/data/cluster.ts";
 import { coveredWith, inSoak } from "../../support/counts.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";

@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { freePorts } from "../../../../runtime/process/index.ts";
+import { freePorts } from "../../../../runtime/host/process/index.ts";
 import { needsCommand } from "../../harness/needs.ts";
 import { stackFile, type Stack } from "../stack.ts";
 

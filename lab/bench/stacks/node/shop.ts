@@ -1,8 +1,8 @@
 /** The application in Node. ../stack.ts says what it serves. */
 
 import type { IncomingMessage } from "node:http";
-import { connect } from "../../../../client/index.ts";
-import { enlist } from "../../../../orm/index.ts";
+import { connect } from "../../../../node/client/index.ts";
+import { enlist } from "../../../../node/enlist/index.ts";
 import { commitPart, listen, openPool } from "../../shop/application.ts";
 
 const { WAY, PORT, DATABASE = "", STOCK = "", NEMCON_URL = "", NEMCON_PARTICIPANT: participant = "" } = process.env;

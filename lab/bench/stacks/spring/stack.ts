@@ -2,7 +2,7 @@
 
 import { writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { freePorts } from "../../../../runtime/process/index.ts";
+import { freePorts } from "../../../../runtime/host/process/index.ts";
 import { needsCommand } from "../../harness/needs.ts";
 import type { Stage } from "../../harness/stage.ts";
 import { built, packageRoot, stackFile, type Stack } from "../stack.ts";

@@ -3,7 +3,7 @@
 import type Database from "better-sqlite3";
 import type { ResourceResult, TransactionId } from "../../../../protocols/index.ts";
 import type { ResourceCall } from "../../../../runtime/engine/index.ts";
-import { shorten } from "../../../../runtime/errors/index.ts";
+import { shorten } from "../../../../runtime/base/errors/index.ts";
 import type { TableChange } from "../../../tables/index.ts";
 import type { SqliteTables } from "../../../tables/sqlite/tables.ts";
 import { type EndedBranch } from "../../../tables/sqlite/tables.ts";

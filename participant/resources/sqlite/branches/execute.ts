@@ -2,8 +2,8 @@
 
 import { assert, type ResourceResult, type TransactionId } from "../../../../protocols/index.ts";
 import { decideLockConflict, type ResourceAnswer, type ResourceCall } from "../../../../runtime/engine/index.ts";
-import { shorten } from "../../../../runtime/errors/index.ts";
-import { UnreadableBytes } from "../../../../runtime/packing/index.ts";
+import { shorten } from "../../../../runtime/base/errors/index.ts";
+import { UnreadableBytes } from "../../../../runtime/base/packing/index.ts";
 import {
   limits,
   packResults,
@@ -12,8 +12,8 @@ import {
   type BranchWork,
   type OperationResult,
   type PartAct,
-} from "../../../../runtime/values/index.ts";
-import { isLockedOut } from "../../../../runtime/write-turns/index.ts";
+} from "../../../../runtime/base/values/index.ts";
+import { isLockedOut } from "../../../../runtime/databases/write-turns/index.ts";
 import {
   inOrder,
   isAlwaysKept,

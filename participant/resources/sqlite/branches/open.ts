@@ -2,8 +2,8 @@
 
 import { assert, type TransactionId } from "../../../../protocols/index.ts";
 import type { LockHolder } from "../../../../runtime/engine/index.ts";
-import { SequenceMap } from "../../../../runtime/packing/index.ts";
-import type { TransactionKey } from "../../../../runtime/values/index.ts";
+import { SequenceMap } from "../../../../runtime/base/packing/index.ts";
+import type { TransactionKey } from "../../../../runtime/base/values/index.ts";
 import { keyIn } from "../../../tables/index.ts";
 import { FileTurn } from "../parts/turn.ts";
 import type { Others } from "../prepare/attempt.ts";

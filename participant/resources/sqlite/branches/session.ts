@@ -1,6 +1,6 @@
 /** Where a turn's statements run: a snapshot on the journal's connection, and a transaction that is always rolled back. */
 
-import { isError } from "../../../../runtime/errors/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
 import type { ResolvedWork } from "../../../tables/index.ts";
 import type { SqliteResourceOptions } from "../options.ts";
 import { WorkConnection } from "../prepare/connection.ts";

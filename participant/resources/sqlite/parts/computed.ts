@@ -4,7 +4,7 @@
  * So a request also reads out what it has computed, and its part is refused where the participant gets something else.
  */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { refused } from "../../../sql/refusal.ts";
 import { isSymbol, isWord, nameOf, quoteName, tokensOf } from "../../../sql/tokens.ts";
 import type { ChangedRow } from "../rows/footprint.ts";

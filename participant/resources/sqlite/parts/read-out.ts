@@ -1,6 +1,6 @@
 /** Turns the text that a request has read out into its branch's changes, or refuses what that text can't carry. */
 
-import { PART_CHARACTERS } from "../../../../runtime/values/index.ts";
+import { PART_CHARACTERS } from "../../../../runtime/base/values/index.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
 import { ChangeIndex } from "../rows/change-index.ts";
 import { effectOf } from "../rows/footprint.ts";

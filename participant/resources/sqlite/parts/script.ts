@@ -1,6 +1,6 @@
 /** The SQL that an application runs before and after a request, in one transaction that it then rolls back. */
 
-import { PART_CHARACTERS, type PartScript } from "../../../../runtime/values/index.ts";
+import { PART_CHARACTERS, type PartScript } from "../../../../runtime/base/values/index.ts";
 import { quoteName, quoteText } from "../../../sql/tokens.ts";
 import { writeCountKey } from "../outside/guard-triggers.ts";
 import { tableOf } from "../rows/images.ts";

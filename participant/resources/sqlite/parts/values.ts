@@ -1,7 +1,7 @@
 /** Values on their way between the participant and an application's connection, whose driver passes only text unchanged. */
 
 import { isUtf8 } from "node:buffer";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { refused } from "../../../sql/refusal.ts";
 import type { Affinity } from "../statements/schema.ts";
 

@@ -1,7 +1,7 @@
 /** One call's operations, tried out on the work connection: what they return, what they would change, what they looked at. */
 
 import type { AbortReason, TransactionId } from "../../../../protocols/index.ts";
-import type { OperationResult, SqlOperation } from "../../../../runtime/values/index.ts";
+import type { OperationResult, SqlOperation } from "../../../../runtime/base/values/index.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
 import { unmetBy, type ResultBudget } from "../../../sql/results.ts";
 import type { DatabaseOperation, FunctionOperation } from "../../../tables/index.ts";

@@ -5,7 +5,7 @@
  */
 
 import type Database from "better-sqlite3";
-import { listAt } from "../../../../runtime/sql/index.ts";
+import { listAt } from "../../../../runtime/databases/sql/index.ts";
 import { isSymbol, isWord, nameOf, quoteName, sqlOf, type Token, tokensOf } from "../../../sql/tokens.ts";
 import { BARE_PREFIX } from "../rows/rows.ts";
 import { entriesOf, type Schema, type SchemaEntry } from "../statements/schema.ts";

@@ -1,7 +1,7 @@
 /** An operation that the owner wrote as a function: its statements run in the branch like any others. */
 
-import { isError } from "../../../../runtime/errors/index.ts";
-import { limits, type OperationResult, type SqlOperation } from "../../../../runtime/values/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
+import { limits, type OperationResult, type SqlOperation } from "../../../../runtime/base/values/index.ts";
 import type { FunctionOperation } from "../../../tables/index.ts";
 import { type Failure, failureOf } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";

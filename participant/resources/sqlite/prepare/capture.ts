@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import type Database from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { refused } from "../../../sql/refusal.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { valuesHeld } from "../rows/held.ts";

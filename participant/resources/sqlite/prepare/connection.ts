@@ -3,7 +3,7 @@
 import SqliteDatabase from "better-sqlite3";
 import type Database from "better-sqlite3";
 import { assert } from "../../../../protocols/index.ts";
-import { WriteLock } from "../../../../runtime/write-turns/index.ts";
+import { WriteLock } from "../../../../runtime/databases/write-turns/index.ts";
 import { Rows } from "../rows/rows.ts";
 import { Analyst, type AnalystOptions } from "../statements/analysis.ts";
 import { firesInBranches, type Schema, schemaVersion } from "../statements/schema.ts";

@@ -17,7 +17,7 @@
  * deferred foreign key is broken. Only then does a call cost more in a longer branch.
  */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { ChangeIndex } from "../rows/change-index.ts";

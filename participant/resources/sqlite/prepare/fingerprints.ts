@@ -3,7 +3,7 @@
  * own branch's. It has only a few numeric columns, since a statement's captured writes stay in memory.
  */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { isNumeric, type Table } from "../statements/schema.ts";
 
 const MOST_COLUMNS = 8;

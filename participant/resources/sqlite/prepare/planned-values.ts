@@ -1,6 +1,6 @@
 /** The values that SQLite would store for a planned statement, as far as they need no conversion that only SQLite can do. */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 import type { FullRow, RowKey } from "../rows/rows.ts";
 import { valueOf } from "../statements/comparisons.ts";

@@ -4,8 +4,13 @@
  * the statements out would give, to the bit, or none at all: then they are tried out.
  */
 
-import { isError } from "../../../../runtime/errors/index.ts";
-import { limits, type OperationResult, type SqlOperation, type SqlValue } from "../../../../runtime/values/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
+import {
+  limits,
+  type OperationResult,
+  type SqlOperation,
+  type SqlValue,
+} from "../../../../runtime/base/values/index.ts";
 import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
 import type { BranchSoFar, Done, Failed } from "./attempt.ts";
 import { asStored, beyond, checkImage, imageIn, keyIn, lasting, withSets } from "./planned-values.ts";

@@ -7,7 +7,7 @@ import {
   type OperationResult,
   type SqlOperation,
   type SqlValue,
-} from "../../../../runtime/values/index.ts";
+} from "../../../../runtime/base/values/index.ts";
 import { refused } from "../../../sql/refusal.ts";
 import { countRow, type ResultBudget } from "../../../sql/results.ts";
 import type { WorkConnection } from "./connection.ts";

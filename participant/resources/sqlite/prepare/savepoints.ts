@@ -3,7 +3,7 @@
  * were, and ROLLBACK TO goes on from those. Locks stay: the caller has seen what the undone statements returned.
  */
 
-import type { OperationResult, SqlOperation } from "../../../../runtime/values/index.ts";
+import type { OperationResult, SqlOperation } from "../../../../runtime/base/values/index.ts";
 import type { DatabaseOperation, ResolvedWork } from "../../../tables/index.ts";
 import type { WorkConnection } from "./connection.ts";
 import type { Savepoint } from "../rows/branch.ts";

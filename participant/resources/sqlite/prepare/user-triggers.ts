@@ -7,7 +7,7 @@
  */
 
 import type Database from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { keyNames } from "../rows/rows.ts";
 import { keysOf } from "../rows/keys.ts";
 import { BranchSize } from "../rows/size.ts";

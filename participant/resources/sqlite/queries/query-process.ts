@@ -5,7 +5,7 @@
 
 import { Worker } from "node:worker_threads";
 import type { AbortReason } from "../../../../protocols/index.ts";
-import type { OperationResult, SqlOperation } from "../../../../runtime/values/index.ts";
+import type { OperationResult, SqlOperation } from "../../../../runtime/base/values/index.ts";
 import { openReader, type QueryLimits } from "./query.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 

@@ -5,8 +5,8 @@
 
 import { fork, type ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { helperEnvironment } from "../../../../runtime/process/index.ts";
-import type { OperationResult } from "../../../../runtime/values/index.ts";
+import { helperEnvironment } from "../../../../runtime/host/process/index.ts";
+import type { OperationResult } from "../../../../runtime/base/values/index.ts";
 import type { QueryAnswer, QueryRequest } from "./query-process.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 

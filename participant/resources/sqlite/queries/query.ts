@@ -7,7 +7,7 @@ import {
   type OperationResult,
   type SqlOperation,
   type SqlValue,
-} from "../../../../runtime/values/index.ts";
+} from "../../../../runtime/base/values/index.ts";
 import { failureOf } from "../statements/failure.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
 import { bind } from "../statements/parameters.ts";

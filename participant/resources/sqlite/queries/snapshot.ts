@@ -1,7 +1,7 @@
 /** The committed data as one turn sees it, and whether other programs changed it. */
 
 import type Database from "better-sqlite3";
-import { isError } from "../../../../runtime/errors/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
 import { codeOf } from "../statements/failure.ts";
 
 /** One state for a whole turn, read on the journal's connection while no journal transaction is open. */

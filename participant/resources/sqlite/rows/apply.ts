@@ -1,7 +1,7 @@
 /** A prepared branch onto the file, inside the journal's transaction: it can't fail, or nothing of it is done. */
 
 import type Database from "better-sqlite3";
-import { isError } from "../../../../runtime/errors/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
 import { codeOf, isUncomputable, isUnreadable } from "../statements/failure.ts";
 import type { SqliteBranch } from "./branch.ts";
 import { checkForeignKeys } from "./foreign-keys.ts";

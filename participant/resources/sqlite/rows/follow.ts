@@ -6,7 +6,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { earlierSignature } from "../../../../runtime/journal/index.ts";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { GeneratedColumns, spread } from "./generated.ts";
 import { isUncomputable, isUnreadable } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";

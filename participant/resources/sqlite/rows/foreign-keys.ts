@@ -1,6 +1,6 @@
 /** Foreign keys of touched rows: which parent each child leans on, and what a deferred check would find at commit. */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { isSame, keysOf } from "./keys.ts";
 import { type Lock, rowLock, tableLock, valueLock } from "./locks.ts";
 import { isParentIndex, searchCollation } from "../statements/parent-keys.ts";

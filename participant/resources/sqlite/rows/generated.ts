@@ -1,7 +1,7 @@
 /** The values of generated columns, which an image lacks, and which may be unique or part of a foreign key. */
 
 import SqliteDatabase from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import type { Table } from "../statements/schema.ts";
 import type { FullRow, Image } from "./rows.ts";

@@ -4,7 +4,7 @@
  */
 
 import type Database from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { isSame, textOf } from "./keys.ts";
 import type { Changes, RowChange } from "./redo.ts";
 import type { Image } from "./rows.ts";

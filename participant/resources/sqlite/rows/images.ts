@@ -5,7 +5,7 @@ import { isSame } from "./keys.ts";
 import { changedAt, type Changes, type RowChange } from "./redo.ts";
 import { type Image, imageOf, type Rows, type RowUpdate } from "./rows.ts";
 import type { Schema, Table } from "../statements/schema.ts";
-import { isError } from "../../../../runtime/errors/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
 import { codeOf, isUncomputable } from "../statements/failure.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 

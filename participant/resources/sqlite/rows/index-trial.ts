@@ -5,7 +5,7 @@
  */
 
 import type Database from "better-sqlite3";
-import { isError } from "../../../../runtime/errors/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
 import { codeOf } from "../statements/failure.ts";
 import type { Schema, Table } from "../statements/schema.ts";
 import { indexFailureOf, misfitOf, undoing } from "./apply.ts";

@@ -1,6 +1,6 @@
 /** The searches that SQLite makes by itself when it writes a row: for equal unique values, for parents and for children. */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { affinityClassOf, conditionOn, rowidColumnOf, type Search } from "../statements/conditions.ts";
 import { searchCollation } from "../statements/parent-keys.ts";
 import { columnAt, type ForeignKey, type Schema, type Table, type UniqueIndex } from "../statements/schema.ts";

@@ -1,6 +1,6 @@
 /** Values as lock keys: two values get one text exactly where SQLite calls them equal under a collation. */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import type { Collation } from "../statements/schema.ts";
 
 const INT64_MIN = -(2n ** 63n);

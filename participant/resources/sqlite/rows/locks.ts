@@ -1,8 +1,8 @@
 /** The lock table: in memory, rebuilt from the journal's redo after a restart. */
 
-import { SequenceMap } from "../../../../runtime/packing/index.ts";
+import { SequenceMap } from "../../../../runtime/base/packing/index.ts";
 import type { TransactionId } from "../../../../protocols/index.ts";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import type { RowLock } from "../../../tables/index.ts";
 import { mayOverlap, type Slice } from "./slices.ts";
 

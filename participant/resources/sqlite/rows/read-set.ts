@@ -4,7 +4,7 @@
  * judged by its count of outside writes.
  */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { isUncomputable, isUnreadable } from "../statements/failure.ts";
 import { isParentIndex } from "../statements/parent-keys.ts";

@@ -1,9 +1,9 @@
 /** What a branch would change, as bytes: final images, locks and high values. The journal keeps them in the prepare record. */
 
-import { NemconError, newerFormatText } from "../../../../runtime/errors/index.ts";
-import { Reader, UnreadableBytes, Writer } from "../../../../runtime/packing/index.ts";
+import { NemconError, newerFormatText } from "../../../../runtime/base/errors/index.ts";
+import { Reader, UnreadableBytes, Writer } from "../../../../runtime/base/packing/index.ts";
 import { lockOfKey, readTableChanges, type TableChange, writeTableChanges } from "../../../tables/index.ts";
-import { readValue, type SqlValue, writeValue } from "../../../../runtime/values/index.ts";
+import { readValue, type SqlValue, writeValue } from "../../../../runtime/base/values/index.ts";
 import { isSame, valueKeyText } from "./keys.ts";
 import { type Lock, type Mode, modes, ownTableLock, rowLock, tableLock } from "./locks.ts";
 import type { Image, RowKey } from "./rows.ts";

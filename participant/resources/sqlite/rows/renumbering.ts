@@ -7,7 +7,7 @@
 import { quoteName } from "../../../sql/tokens.ts";
 import { isUncomputable, isUnreadable } from "../statements/failure.ts";
 import { hasHiddenRowid, type Schema, type Table, type UniqueIndex } from "../statements/schema.ts";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { stepTo } from "./follow.ts";
 import { valueKeyText, valuesOfKeys } from "./keys.ts";
 import { type Lock, rowLock, subjectOf, tableLock } from "./locks.ts";

@@ -1,7 +1,7 @@
 /** Rows of one table by key, on one connection: read, delete, insert. Names and values exactly as stored. */
 
 import type Database from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { valueKeyText, keysOf } from "./keys.ts";
 import { containsTokens, type Schema, type Table } from "../statements/schema.ts";
 import { quoteName } from "../../../sql/tokens.ts";

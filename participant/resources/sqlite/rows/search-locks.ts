@@ -1,6 +1,6 @@
 /** The locks of a search. Keys are preferred to slices, since outside writes to a slice are judged by its whole table. */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { quoteName } from "../../../sql/tokens.ts";
 import { collationAt, rowidColumnOf, type Search } from "../statements/conditions.ts";
 import type { UniqueIndex } from "../statements/schema.ts";

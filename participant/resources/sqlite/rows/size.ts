@@ -4,7 +4,7 @@
  */
 
 import v8 from "node:v8";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 import type { Table } from "../statements/schema.ts";
 import type { RowChange } from "./redo.ts";

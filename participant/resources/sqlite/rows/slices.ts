@@ -3,7 +3,7 @@
  * or not. A change has its row before and after. They overlap only if that row meets those conditions.
  */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { type Condition, ROWID, type Search } from "../statements/conditions.ts";
 import type { Table } from "../statements/schema.ts";
 import { valueKeyText } from "./keys.ts";

@@ -11,7 +11,7 @@ import { planSearches, planTrigger, type SearchPlan } from "./searches.ts";
 import type { Trigger } from "./triggers.ts";
 import { type Program, programsOf } from "./programs.ts";
 import { checkPragmas, checkSettings, type Recursion, recursionOf, type SqliteSettings } from "./settings.ts";
-import { pragmasIn } from "../../../../runtime/values/index.ts";
+import { pragmasIn } from "../../../../runtime/base/values/index.ts";
 import { isSymbol, isWord, nameOf, namesIn, ROWID_NAMES, type Token, tokensOf } from "../../../sql/tokens.ts";
 import { refused } from "../../../sql/refusal.ts";
 import { TextCache } from "../../../sql/text-cache.ts";

@@ -4,7 +4,7 @@
  */
 
 import SqliteDatabase from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { columnNameOf, isSymbol, isWord, nameOf, type Token } from "../../../sql/tokens.ts";
 import { isQuery } from "./blocks.ts";
 import { isComma, type Nested, splitAt } from "./nesting.ts";

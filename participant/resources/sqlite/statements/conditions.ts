@@ -1,6 +1,6 @@
 /** A search: the rows of a table that meet some conditions, whether they are there or not. */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import type { Sign } from "./comparisons.ts";
 import type { Affinity, Collation, Table } from "./schema.ts";
 

@@ -1,7 +1,7 @@
 /** Why a statement failed or was refused, as a reason of an abort. */
 
 import type { AbortReason } from "../../../../protocols/index.ts";
-import { isError } from "../../../../runtime/errors/index.ts";
+import { isError } from "../../../../runtime/base/errors/index.ts";
 import { Refusal } from "../../../sql/refusal.ts";
 
 export interface Failure {

@@ -7,7 +7,7 @@ import {
   type ParameterValue,
   type SqlOperation,
   type SqlValue,
-} from "../../../../runtime/values/index.ts";
+} from "../../../../runtime/base/values/index.ts";
 import type { Token } from "../../../sql/tokens.ts";
 import { Refusal, refused } from "../../../sql/refusal.ts";
 

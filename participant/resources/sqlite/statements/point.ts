@@ -1,6 +1,6 @@
 /** Statements that look at one row by its whole key, which can be planned. */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { isWord } from "../../../sql/tokens.ts";
 import { blocksOf } from "./blocks.ts";
 import { comparisonsIn, type Operand, valueOf } from "./comparisons.ts";

@@ -1,6 +1,6 @@
 /** SAVEPOINT, RELEASE and ROLLBACK TO, by SQLite's grammar. SQLite never sees them (prepare/savepoints.ts). */
 
-import { factsOf, sqlite } from "../../../../runtime/sql/index.ts";
+import { factsOf, sqlite } from "../../../../runtime/databases/sql/index.ts";
 
 export interface SavepointStatement {
   readonly verb: "savepoint" | "release" | "rollback";

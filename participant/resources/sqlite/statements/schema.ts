@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import type Database from "better-sqlite3";
 import { isUncomputable } from "./failure.ts";
-import { listAt } from "../../../../runtime/sql/index.ts";
+import { listAt } from "../../../../runtime/databases/sql/index.ts";
 import {
   type Token,
   columnNameOf,

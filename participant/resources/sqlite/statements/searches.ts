@@ -3,7 +3,7 @@
  * holds for NULL, so a row that fails the WHERE is without effect under a left join too.
  */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import type { Token } from "../../../sql/tokens.ts";
 import { type QueryBlock, blocksOf, type RowSource } from "./blocks.ts";
 import { type ColumnName, type ColumnComparison, comparisonsIn, type Operand, type Sign } from "./comparisons.ts";

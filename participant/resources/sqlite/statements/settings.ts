@@ -1,7 +1,7 @@
 /** The pragmas under which a branch computes: the participant's settings, and those of a joined service's connection. */
 
 import type SqliteDatabase from "better-sqlite3";
-import type { SqlitePragmas } from "../../../../runtime/values/index.ts";
+import type { SqlitePragmas } from "../../../../runtime/base/values/index.ts";
 import { refused } from "../../../sql/refusal.ts";
 import { isUncomputable } from "./failure.ts";
 import { inspectSchema } from "./inspect.ts";

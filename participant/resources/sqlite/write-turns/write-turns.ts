@@ -8,7 +8,7 @@
 import { realpathSync } from "node:fs";
 import type { TransactionId } from "../../../../protocols/index.ts";
 import type { ResourceAnswer, ResourceCall, ResourceHost } from "../../../../runtime/engine/index.ts";
-import { isLockedOut, WriteClaim, type WriteLock } from "../../../../runtime/write-turns/index.ts";
+import { isLockedOut, WriteClaim, type WriteLock } from "../../../../runtime/databases/write-turns/index.ts";
 import { LockedOutCalls } from "./locked-out.ts";
 import type { WriteHold } from "./write-hold.ts";
 

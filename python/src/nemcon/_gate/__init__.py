@@ -1,1 +1,1 @@
-"""Admission under load, by the rules of orm/enlist/gate (docs/use/calls.md#load)."""
+"""Admission under load, by the rules of node/enlist/gate (docs/use/calls.md#load)."""

@@ -5,7 +5,7 @@
 
 import type Database from "better-sqlite3";
 
-import { Reader, UnreadableBytes, Writer } from "../../../packing/index.ts";
+import { Reader, UnreadableBytes, Writer } from "../../../base/packing/index.ts";
 import { digest, earlierSignature, type ColumnInfo } from "./signature.ts";
 
 const [EARLIER, LATER] = [2, 7];

@@ -2,7 +2,7 @@
 
 import type { NodeId, TransactionId } from "../../../../protocols/index.ts";
 import type { Entry } from "../../../engine/index.ts";
-import { FrameReader, UnreadableBytes } from "../../../packing/index.ts";
+import { FrameReader, UnreadableBytes } from "../../../base/packing/index.ts";
 import { EntryReader, fieldsOf, formatOf, headerFrom } from "../../codec.ts";
 
 const FORMAT = 1;

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
-import { hashOfTicket, limits } from "../../../../runtime/values/index.ts";
+import { hashOfTicket, limits } from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { FULL_DISK, IDLE_MS, KEY, refusalOf, sender, START_TIME } from "../../stage/values.ts";
 

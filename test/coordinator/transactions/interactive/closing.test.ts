@@ -7,7 +7,7 @@ import {
   packResults,
   ticketAnswer,
   ticketOperation,
-} from "../../../../runtime/values/index.ts";
+} from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { COMMITTED, sender } from "../../stage/values.ts";
 

@@ -1,7 +1,7 @@
 /** How an open transaction ends: by a commit, by its initiator's last work (protocols §A.7), or by an abort. */
 
 import { expect, test } from "vitest";
-import { packWork, withCaller } from "../../../../runtime/values/index.ts";
+import { packWork, withCaller } from "../../../../runtime/base/values/index.ts";
 import { loadOf } from "../../stage/load.ts";
 import { Stage } from "../../stage/stage.ts";
 import {

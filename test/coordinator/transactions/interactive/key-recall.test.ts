@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { AT_HOME } from "../../../../coordinator/transactions/open-transactions.ts";
 import type { AbortReason } from "../../../../protocols/index.ts";
-import { packResults } from "../../../../runtime/values/index.ts";
+import { packResults } from "../../../../runtime/base/values/index.ts";
 import type { ScriptedPeer } from "../../stage/peer.ts";
 import { Stage } from "../../stage/stage.ts";
 import { KEY, resultOf, stored } from "../../stage/values.ts";

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { UNAPPLIED } from "../../../../coordinator/transactions/applied-answers.ts";
 import { KeyedSubmits } from "../../../../coordinator/transactions/keys/keyed.ts";
-import { packWork } from "../../../../runtime/values/index.ts";
+import { packWork } from "../../../../runtime/base/values/index.ts";
 import { WITH_ACCEPTORS } from "../../stage/cluster.ts";
 import { attemptsOf, carriedOutAt, hashOf } from "../../stage/keys.ts";
 import { slowDown } from "../../stage/load.ts";

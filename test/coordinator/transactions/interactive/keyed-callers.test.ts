@@ -1,7 +1,7 @@
 /** Several callers with the same key: who shares a transaction, and for whom the request is tried anew. */
 
 import { expect, test } from "vitest";
-import { limits, packWork } from "../../../../runtime/values/index.ts";
+import { limits, packWork } from "../../../../runtime/base/values/index.ts";
 import { attemptsOf, carriedOutAt } from "../../stage/keys.ts";
 import { Stage } from "../../stage/stage.ts";
 import { aborted, branchesAt, COMMITTED, EARLIER_ID, FULL_DISK, KEY, sql, stored } from "../../stage/values.ts";

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { UNAPPLIED } from "../../../../coordinator/transactions/applied-answers.ts";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
 import { AT_HOME } from "../../../../coordinator/transactions/open-transactions.ts";
-import { limits, packResults } from "../../../../runtime/values/index.ts";
+import { limits, packResults } from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { aborted, COMMITTED, EARLIER_ID, KEY, resultOf, sender, stored, UPDATE, WAITING } from "../../stage/values.ts";
 

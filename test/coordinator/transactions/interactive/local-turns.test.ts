@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { LocalTurns, STUCK_TURN } from "../../../../coordinator/transactions/tickets/local-turns.ts";
-import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../../../runtime/values/index.ts";
+import { BEGINS_LOCAL, LOCAL_TRANSACTION } from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { sender, settled, sql, WAITING } from "../../stage/values.ts";
 

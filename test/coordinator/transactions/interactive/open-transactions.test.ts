@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { OpenTransaction } from "../../../../coordinator/transactions/open-transactions.ts";
 import { unlinked } from "../../../../protocols/index.ts";
-import { withHeading } from "../../../../runtime/values/index.ts";
+import { withHeading } from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { EARLIER_ID, IDLE_MS, KEY, RESULT, settled, TOKEN, WAITING, WORK } from "../../stage/values.ts";
 

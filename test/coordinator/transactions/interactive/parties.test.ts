@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import type { Sender } from "../../../../coordinator/transactions/calls.ts";
-import { newTicket, packResults, ticketOperation } from "../../../../runtime/values/index.ts";
+import { newTicket, packResults, ticketOperation } from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { EARLIER_ID, FOREIGN_ID, RESULT, sender, sql, UPDATE } from "../../stage/values.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { CALLER, hasRun, SharedBranch } from "../../../../coordinator/transactions/tickets/shared-branch.ts";
-import { LOCAL_TRANSACTION, packResults, type BranchOperation } from "../../../../runtime/values/index.ts";
+import { LOCAL_TRANSACTION, packResults, type BranchOperation } from "../../../../runtime/base/values/index.ts";
 import { sql } from "../../stage/values.ts";
 
 const special: Readonly<Record<string, BranchOperation>> = {

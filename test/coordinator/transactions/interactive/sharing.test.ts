@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
 import type { AbortReason } from "../../../../protocols/index.ts";
-import { isSharedTicket, sharingRequest, ticketOperation } from "../../../../runtime/values/index.ts";
+import { isSharedTicket, sharingRequest, ticketOperation } from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { KEY, START_TIME } from "../../stage/values.ts";
 

@@ -7,8 +7,8 @@ import {
   packResults,
   ticketOperation,
   unpackResults,
-} from "../../../../runtime/values/index.ts";
-import type { LeaveRequest } from "../../../../service/index.ts";
+} from "../../../../runtime/base/values/index.ts";
+import type { LeaveRequest } from "../../../../runtime/api/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { COMMITTED, IDLE_MS, sender, sql } from "../../stage/values.ts";
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import type { ReadResult } from "../../../../coordinator/transactions/calls.ts";
 import { READ } from "../../../../coordinator/transactions/status.ts";
 import { unlinked } from "../../../../protocols/index.ts";
-import { packWork } from "../../../../runtime/values/index.ts";
+import { packWork } from "../../../../runtime/base/values/index.ts";
 import { WITH_ACCEPTORS } from "../../stage/cluster.ts";
 import { loadOf, slowDown } from "../../stage/load.ts";
 import { Stage } from "../../stage/stage.ts";

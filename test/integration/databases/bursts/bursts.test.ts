@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { Operation } from "../../../../client/index.ts";
+import type { Operation } from "../../../../node/client/index.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../../support/database-servers.ts";
 import { ExternalCluster, until } from "../cluster.ts";

@@ -2,12 +2,12 @@
 
 import { Pool } from "pg";
 import { describe } from "vitest";
-import { enlist } from "../../../../orm/index.ts";
+import { enlist } from "../../../../node/enlist/index.ts";
 import { describeFailedEndings, overFaultyWire } from "../../../contract/failed-endings.ts";
 import { pgPuppet } from "../../../contract/puppets/node.ts";
 import { testRaces } from "../../../contract/races.ts";
 import { describeContract, sharedStages } from "../../../contract/suite.ts";
-import { patchingHttp } from "../../../orm/globals.ts";
+import { patchingHttp } from "../../../node/enlist/globals.ts";
 import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 

@@ -2,17 +2,17 @@
 
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { ConnectedClient } from "../../../../client/client.ts";
-import { grpcDial } from "../../../../client/connection/connection.ts";
-import { connect, type Client, type ConnectOptions } from "../../../../client/index.ts";
-import { systemTime, Time } from "../../../../client/time.ts";
+import { ConnectedClient } from "../../../../node/client/client.ts";
+import { grpcDial } from "../../../../node/client/connection/connection.ts";
+import { connect, type Client, type ConnectOptions } from "../../../../node/client/index.ts";
+import { systemTime, Time } from "../../../../node/client/time.ts";
 import { serveCoordinator } from "../../../../coordinator/index.ts";
-import type { Service } from "../../../../orm/index.ts";
-import { loadConfig } from "../../../../runtime/config/index.ts";
-import { silentLog } from "../../../../runtime/logs/index.ts";
-import { patchingHttp, stateOf, turns, watchWarnings } from "../../../orm/globals.ts";
-import { refuse, saying } from "../../../orm/recording.ts";
-import { shared } from "../../../orm/shared.ts";
+import type { Service } from "../../../../node/enlist/index.ts";
+import { loadConfig } from "../../../../runtime/host/config/index.ts";
+import { silentLog } from "../../../../runtime/base/telemetry/logs/index.ts";
+import { patchingHttp, stateOf, turns, watchWarnings } from "../../../node/enlist/globals.ts";
+import { refuse, saying } from "../../../node/enlist/recording.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { until } from "../cluster.ts";

@@ -4,8 +4,8 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, onTestFinished, test } from "vitest";
-import { ownFolder, programOf } from "../../../orm/service.ts";
-import { expectTypes } from "../../../orm/types.ts";
+import { ownFolder, programOf } from "../../../node/enlist/service.ts";
+import { expectTypes } from "../../../node/enlist/types.ts";
 import { isMissing, startServer, type ServerKind } from "../../../support/database-servers.ts";
 import { nodeOrms, runIn } from "../../../support/orms.ts";
 import { pageOf } from "../../../system/manual/page.ts";
@@ -30,7 +30,7 @@ async function project(provider?: string) {
   const folder = ownFolder();
   const take = pageOf(
     "docs/use/orms.md#on-mysql-and-mariadb",
-    "orm/README.md#the-branch-route-on-postgresql",
+    "node/enlist/README.md#the-branch-route-on-postgresql",
     "docs/use/orms.md#on-sqlite",
   );
   // test/system/sqlite/own-connection.test.ts runs this one.

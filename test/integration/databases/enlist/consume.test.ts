@@ -2,10 +2,10 @@
 
 import { randomUUID } from "node:crypto";
 import { describe, expect, test, vi } from "vitest";
-import type { ConsumerNotice, HandlingFailure } from "../../../../client/index.ts";
-import type { Service } from "../../../../orm/index.ts";
-import { freePorts } from "../../../../runtime/process/ports.ts";
-import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
+import type { ConsumerNotice, HandlingFailure } from "../../../../node/client/index.ts";
+import type { Service } from "../../../../node/enlist/index.ts";
+import { freePorts } from "../../../../runtime/host/process/ports.ts";
+import { patchingHttp, watchWarnings } from "../../../node/enlist/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { until } from "../cluster.ts";

@@ -3,8 +3,8 @@
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { PgDecisions } from "../../../../orm/enlist/routes/postgres/decisions.ts";
-import { watchWarnings } from "../../../orm/globals.ts";
+import { PgDecisions } from "../../../../node/enlist/routes/postgres/decisions.ts";
+import { watchWarnings } from "../../../node/enlist/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { callee } from "../callee.ts";
 import { sharedServer } from "./servers.ts";

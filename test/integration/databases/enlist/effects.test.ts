@@ -2,10 +2,10 @@
 
 import Database from "better-sqlite3";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { TransactionAborted } from "../../../../client/index.ts";
-import { enlist, enlistSqlite, kyselyDialect, type Service } from "../../../../orm/index.ts";
-import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
-import { refuse } from "../../../orm/recording.ts";
+import { TransactionAborted } from "../../../../node/client/index.ts";
+import { enlist, enlistSqlite, kyselyDialect, type Service } from "../../../../node/enlist/index.ts";
+import { patchingHttp, watchWarnings } from "../../../node/enlist/globals.ts";
+import { refuse } from "../../../node/enlist/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { runExample } from "./examples.ts";

@@ -10,7 +10,7 @@ export const sharedExamples = (): string[] =>
   [
     "docs/reference/joined-requests.md#work-after-the-decision#failures-with-a-status-below-500",
     "docs/reference/joined-requests.md#keeping-tickets-private",
-    "orm/README.md#clients-that-batch-calls#lazy-results#shutting-down#sentry",
+    "node/enlist/README.md#clients-that-batch-calls#lazy-results#shutting-down#sentry",
     "examples/recipes/caches.md",
     "examples/recipes/locks.md#in-node",
     "docs/use/messaging.md#sending#consuming",

@@ -2,8 +2,8 @@
 
 import type { PoolClient, PoolConfig } from "pg";
 import { describe, expect, test } from "vitest";
-import type { EnlistOptions } from "../../../../orm/index.ts";
-import { refuse, saying } from "../../../orm/recording.ts";
+import type { EnlistOptions } from "../../../../node/enlist/index.ts";
+import { refuse, saying } from "../../../node/enlist/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { until } from "../cluster.ts";
 import { sharedShops, type Enlisted } from "./shop.ts";

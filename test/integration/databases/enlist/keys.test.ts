@@ -10,11 +10,11 @@ import { Hono } from "hono";
 import Database from "better-sqlite3";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { embed } from "../../../../embedded/index.ts";
-import { storedKeyOf } from "../../../../orm/enlist/requests/keys/request.ts";
-import { enlist, enlistSqlite, type Service, type EnlistOptions } from "../../../../orm/index.ts";
-import { loadConfig } from "../../../../runtime/config/index.ts";
-import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
+import { embed } from "../../../../node/embedded/index.ts";
+import { storedKeyOf } from "../../../../node/enlist/requests/keys/request.ts";
+import { enlist, enlistSqlite, type Service, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import { loadConfig } from "../../../../runtime/host/config/index.ts";
+import { patchingHttp, watchWarnings } from "../../../node/enlist/globals.ts";
 import { temporaryDirectory } from "../../../runtime/journal/journals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
@@ -529,7 +529,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
 
   test.each(Object.entries(frameworks))("%s runs a chosen request without a key once, as a whole", async (_, start) => {
     const example =
-      examplesOf("orm/README.md#sending-from-a-products-hooks").find((each) => each.includes("atomicRequests")) ?? "";
+      examplesOf("node/enlist/README.md#sending-from-a-products-hooks").find((each) =>
+        each.includes("atomicRequests"),
+      ) ?? "";
     const withOptions = compileFunction(`${example}; return service.atomicRequests`, ["enlist", "pool", "client"]);
     const { when } = withOptions((_pool: unknown, options: unknown) => options);
     const { service, put, local, items, client } = open({

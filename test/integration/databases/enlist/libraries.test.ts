@@ -2,8 +2,8 @@
 
 import { AsyncResource } from "node:async_hooks";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { enlist } from "../../../../orm/index.ts";
-import { refuse, saying, TICKET } from "../../../orm/recording.ts";
+import { enlist } from "../../../../node/enlist/index.ts";
+import { refuse, saying, TICKET } from "../../../node/enlist/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { sharedOrms, type Untyped } from "./servers.ts";
 import { endingWithTest, sharedShops } from "./shop.ts";

@@ -3,9 +3,9 @@
 import { compileFunction } from "node:vm";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { enlist, NemconError, type EnlistOptions } from "../../../../orm/index.ts";
-import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
-import { TICKET } from "../../../orm/recording.ts";
+import { enlist, NemconError, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import { patchingHttp, watchWarnings } from "../../../node/enlist/globals.ts";
+import { TICKET } from "../../../node/enlist/recording.ts";
 import { inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
@@ -134,7 +134,7 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
 
   test("the manual's handler answers 503 whether the caller or its callee is full", async () => {
     const [caller, callee] = await two({ waitMs: 500 }, 2);
-    const example = examplesOf("orm/README.md#answering-under-overload")
+    const example = examplesOf("node/enlist/README.md#answering-under-overload")
       .join("")
       .replace(/^import .*/, "");
     const statusOf = compileFunction(`${example}; return statusOf;`, ["service", "NemconError"])(

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { convertedColumn } from "../../../../orm/enlist/routes/mysql/packets.ts";
-import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
-import { saying } from "../../../orm/recording.ts";
-import { shared } from "../../../orm/shared.ts";
+import { convertedColumn } from "../../../../node/enlist/routes/mysql/packets.ts";
+import { enlist, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import { saying } from "../../../node/enlist/recording.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing, type ServerKind } from "../../../support/database-servers.ts";
 import {

@@ -1,12 +1,12 @@
-/** What rests on other packages' private members. test/orm/versions.ts also runs this file with other versions. */
+/** What rests on other packages' private members. test/node/enlist/versions.ts also runs this file with other versions. */
 
 import { readFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { enlist, prismaExtension } from "../../../../orm/index.ts";
-import { TESTED_VERSIONS } from "../../../../orm/packages/members.ts";
-import { watchWarnings } from "../../../orm/globals.ts";
-import { saying } from "../../../orm/recording.ts";
-import { shared } from "../../../orm/shared.ts";
+import { enlist, prismaExtension } from "../../../../node/enlist/index.ts";
+import { TESTED_VERSIONS } from "../../../../node/enlist/packages/members.ts";
+import { watchWarnings } from "../../../node/enlist/globals.ts";
+import { saying } from "../../../node/enlist/recording.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { lent, sharedCoordinator, sharedOrms, sharedServer, type Untyped } from "./servers.ts";
 
@@ -78,10 +78,10 @@ const LIBRARIES = {
 
 test("the manual and the errors name the versions that the tests run", () => {
   const read = (path: string) => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
-  const { dependencies } = JSON.parse(read("test/orm/packages/package.json"));
+  const { dependencies } = JSON.parse(read("test/node/enlist/packages/package.json"));
   for (const [name, { oldest, newest }] of Object.entries(TESTED_VERSIONS)) {
     expect(dependencies[name]).toBe(newest);
-    expect(read("orm/README.md").replaceAll(/ +/g, " ")).toContain(`| \`${name}\` | ${oldest} | ${newest} |`);
+    expect(read("node/enlist/README.md").replaceAll(/ +/g, " ")).toContain(`| \`${name}\` | ${oldest} | ${newest} |`);
   }
 });
 

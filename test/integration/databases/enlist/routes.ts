@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import Database from "better-sqlite3";
-import { enlistSqlite } from "../../../../orm/index.ts";
-import { shared } from "../../../orm/shared.ts";
+import { enlistSqlite } from "../../../../node/enlist/index.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { lent, sharedCoordinator } from "./servers.ts";
 import { sharedShops } from "./shop.ts";
 

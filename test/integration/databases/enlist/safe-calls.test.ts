@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { Agent, request as httpRequest, type IncomingMessage } from "node:http";
 import { describe, expect, test } from "vitest";
-import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
-import { patchingHttp } from "../../../orm/globals.ts";
-import { refuse, saying } from "../../../orm/recording.ts";
+import { enlist, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import { patchingHttp } from "../../../node/enlist/globals.ts";
+import { refuse, saying } from "../../../node/enlist/recording.ts";
 
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";

@@ -6,18 +6,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { onTestFinished } from "vitest";
-import { connect, type Client, type Transaction } from "../../../../client/index.ts";
+import { connect, type Client, type Transaction } from "../../../../node/client/index.ts";
 import { serveCoordinator } from "../../../../coordinator/index.ts";
 import { serveParticipant } from "../../../../participant/index.ts";
-import { loadConfig } from "../../../../runtime/config/index.ts";
-import { silentLog } from "../../../../runtime/logs/index.ts";
-import { shared } from "../../../orm/shared.ts";
+import { loadConfig } from "../../../../runtime/host/config/index.ts";
+import { silentLog } from "../../../../runtime/base/telemetry/logs/index.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { startServer, type ServerKind } from "../../../support/database-servers.ts";
 import { nodeOrms } from "../../../support/orms.ts";
 import { until } from "../cluster.ts";
 
 export type Ending = "commit" | "abort";
-/** The ORMs are no dependencies, so they have no types here. The programs of test/orm/services/ check those. */
+/** The ORMs are no dependencies, so they have no types here. The programs of test/node/enlist/services/ check those. */
 export type Untyped = ReturnType<NodeJS.Require>;
 
 const USUAL = { listen: "127.0.0.1:0", "wal.extendBytes": "1048576", "times.stopMs": "50" };
@@ -26,7 +26,7 @@ export function sharedServer(kind: ServerKind) {
   return shared(kind, () => startServer(kind));
 }
 
-/** @param names loaded before the tests @returns what requires a package of test/orm/packages/ */
+/** @param names loaded before the tests @returns what requires a package of test/node/enlist/packages/ */
 export function sharedOrms(...names: string[]): (name: string) => Untyped {
   const project = shared(`orms-${names.join().replaceAll("/", "-")}`, async () => {
     const folder = mkdtempSync(join(tmpdir(), "nemcon-orms-"));

@@ -3,8 +3,8 @@
 import { Socket } from "node:net";
 import { Client, Pool, type PoolClient, type PoolConfig } from "pg";
 import { onTestFinished } from "vitest";
-import { enlist, type EnlistOptions } from "../../../../orm/index.ts";
-import { shared } from "../../../orm/shared.ts";
+import { enlist, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import type { DatabaseServer, ServerKind } from "../../../support/database-servers.ts";
 import { ExternalCluster, until } from "../cluster.ts";
 import { carelessCaller, lent, sharedCoordinator, sharedServer, type Ending } from "./servers.ts";

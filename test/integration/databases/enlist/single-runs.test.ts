@@ -1,4 +1,4 @@
-/** On SQLite, requests whose handlers can run only once take turns (orm/README.md#conflicts-on-sqlite). */
+/** On SQLite, requests whose handlers can run only once take turns (node/enlist/README.md#conflicts-on-sqlite). */
 
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { embed } from "../../../../embedded/index.ts";
-import { enlistSqlite, type EnlistOptions } from "../../../../orm/index.ts";
-import { patchingHttp } from "../../../orm/globals.ts";
+import { embed } from "../../../../node/embedded/index.ts";
+import { enlistSqlite, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import { patchingHttp } from "../../../node/enlist/globals.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 
 let directory: string;

@@ -2,10 +2,10 @@
 
 import { Client } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { samplePg } from "../../../../orm/enlist/routes/postgres/sample.ts";
-import { EndOfTransactionCache } from "../../../../orm/enlist/routes/postgres/catalog.ts";
-import { KEEP_LOCKS } from "../../../../orm/enlist/routes/postgres/session-locks.ts";
-import { OtherParts, type TextQuery } from "../../../../orm/other-parts.ts";
+import { samplePg } from "../../../../node/enlist/routes/postgres/sample.ts";
+import { EndOfTransactionCache } from "../../../../node/enlist/routes/postgres/catalog.ts";
+import { KEEP_LOCKS } from "../../../../node/enlist/routes/postgres/session-locks.ts";
+import { OtherParts, type TextQuery } from "../../../../node/enlist/other-parts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { sharedServer } from "./servers.ts";
 

@@ -6,13 +6,19 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import Database from "better-sqlite3";
 import { expect, test, vi } from "vitest";
-import { currentScope } from "../../../../orm/enlist/core/context.ts";
-import { serviceOf } from "../../../../orm/enlist/adapters/service.ts";
-import { lenderOf } from "../../../../orm/enlist/adapters/sqlite/service.ts";
-import { drizzleDatabase, enlistSqlite, kyselyDialect, prismaAdapter, prismaExtension } from "../../../../orm/index.ts";
-import { patchingHttp, watchWarnings } from "../../../orm/globals.ts";
-import { recordingPool, refuse, saying } from "../../../orm/recording.ts";
-import { shared } from "../../../orm/shared.ts";
+import { currentScope } from "../../../../node/enlist/core/context.ts";
+import { serviceOf } from "../../../../node/enlist/adapters/service.ts";
+import { lenderOf } from "../../../../node/enlist/adapters/sqlite/service.ts";
+import {
+  drizzleDatabase,
+  enlistSqlite,
+  kyselyDialect,
+  prismaAdapter,
+  prismaExtension,
+} from "../../../../node/enlist/index.ts";
+import { patchingHttp, watchWarnings } from "../../../node/enlist/globals.ts";
+import { recordingPool, refuse, saying } from "../../../node/enlist/recording.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { lent, sharedCoordinator, sharedOrms, type Ending, type Untyped } from "./servers.ts";
 

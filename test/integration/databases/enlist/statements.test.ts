@@ -3,10 +3,10 @@
 import { AsyncResource } from "node:async_hooks";
 import type { Client } from "pg";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { EndOfTransactionCache } from "../../../../orm/enlist/routes/postgres/catalog.ts";
-import { stateOf, virtualIntervals } from "../../../orm/globals.ts";
+import { EndOfTransactionCache } from "../../../../node/enlist/routes/postgres/catalog.ts";
+import { stateOf, virtualIntervals } from "../../../node/enlist/globals.ts";
 import { inSoak } from "../../../support/counts.ts";
-import { refuse, saying, TICKET } from "../../../orm/recording.ts";
+import { refuse, saying, TICKET } from "../../../node/enlist/recording.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { until } from "../cluster.ts";
 import { KEPT, REFUSED, SCHEMA } from "./handlers.ts";

@@ -4,7 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { PoolClient } from "pg";
 import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../../../../lab/index.ts";
-import { watchWarnings } from "../../../orm/globals.ts";
+import { watchWarnings } from "../../../node/enlist/globals.ts";
 import { firstSeed, inSoak } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { NemconError, type Transaction } from "../../../../client/index.ts";
+import { NemconError, type Transaction } from "../../../../node/client/index.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import type { TicketRow } from "../../../support/xa-holder.ts";
 import { pageOf } from "../../../system/manual/page.ts";

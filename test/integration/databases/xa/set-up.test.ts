@@ -3,9 +3,9 @@
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { connect, type Client } from "../../../../client/index.ts";
+import { connect, type Client } from "../../../../node/client/index.ts";
 import { freshDirectory, nemcon, serving } from "../../../cli/nemcon.ts";
-import { saying } from "../../../orm/recording.ts";
+import { saying } from "../../../node/enlist/recording.ts";
 import { ConsoleApi, expectLocksAlike } from "../../../support/console.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { xaHolder, type XaHolder } from "../../../support/xa-holder.ts";

@@ -13,7 +13,7 @@ import {
   type RunStatements,
   type SqlServerOptions,
 } from "../../../../participant/resources/sql-common/server.ts";
-import { hashOfTicket } from "../../../../runtime/values/index.ts";
+import { hashOfTicket } from "../../../../runtime/base/values/index.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { xaHolder } from "../../../support/xa-holder.ts";
 import { until } from "../cluster.ts";

@@ -1,7 +1,7 @@
 /** Drawn statements for a drawn schema. They crowd around each table's newest rows, so that transactions meet. */
 
 import type { SeededRandom } from "../../../../lab/random.ts";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { type DrawnSchema, type DrawnTable, isNumbered, keyOf, respelled, WORDS } from "./draw-schema.ts";
 
 export interface DrawnStatement {

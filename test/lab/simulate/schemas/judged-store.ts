@@ -14,7 +14,7 @@ import {
   withHeading,
   type PartAct,
   type PartScript,
-} from "../../../../runtime/values/index.ts";
+} from "../../../../runtime/base/values/index.ts";
 import { runAsPart } from "../../../support/parts.ts";
 import type { DrawnSchema } from "./draw-schema.ts";
 import type { DrawnStatement } from "./draw-work.ts";

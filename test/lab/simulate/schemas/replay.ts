@@ -4,7 +4,7 @@
  */
 
 import SqliteDatabase from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { type DrawnSchema, type DrawnTable, isNumbered, WORDS } from "./draw-schema.ts";
 import { type DrawnStatement, withId } from "./draw-work.ts";
 

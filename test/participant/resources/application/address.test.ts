@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
 import { HttpConnection } from "../../../../participant/resources/application/http.ts";
-import { limits } from "../../../../runtime/values/index.ts";
+import { limits } from "../../../../runtime/base/values/index.ts";
 
 test.each([
   ["an error", 500, 0],

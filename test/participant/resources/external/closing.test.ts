@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { awaitClosing, withClosingRead } from "../../../../participant/resources/external/closing.ts";
 import type { PartState } from "../../../../participant/resources/external/part-states.ts";
 import { WithTickets } from "../../../../participant/resources/external/tickets.ts";
-import { packWork, unpackWork, withHeading } from "../../../../runtime/values/index.ts";
+import { packWork, unpackWork, withHeading } from "../../../../runtime/base/values/index.ts";
 
 /** @param kindsAt what the look with this number finds */
 async function waited(kindsAt: (look: number) => string[], isOver = () => false) {

@@ -4,7 +4,7 @@ import { setImmediate as answered } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { KeyHashes } from "../../../../participant/resources/external/own-tables.ts";
 import { LATER } from "../../../../participant/resources/external/resource.ts";
-import { packWork, unpackResults, withHeading } from "../../../../runtime/values/index.ts";
+import { packWork, unpackResults, withHeading } from "../../../../runtime/base/values/index.ts";
 import { keyed, MESSAGE, OK, started, WRITE } from "./own-tables.ts";
 
 const INTERACTIVE = new Uint8Array(0);

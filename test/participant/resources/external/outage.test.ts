@@ -4,7 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { ExternalResource } from "../../../../participant/resources/external/resource.ts";
 import type { ResourceResult } from "../../../../protocols/index.ts";
 import type { ResourceCall, ResourceHost } from "../../../../runtime/engine/index.ts";
-import { systemScheduler } from "../../../../runtime/node/system.ts";
+import { systemScheduler } from "../../../../runtime/server/system.ts";
 
 afterEach(() => void vi.useRealTimers());
 

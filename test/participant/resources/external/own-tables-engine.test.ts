@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { unpackBranch } from "../../../../participant/resources/external/branch.ts";
 import { IN_DATABASE } from "../../../../participant/resources/external/own-tables.ts";
 import { LATER } from "../../../../participant/resources/external/resource.ts";
-import { packWork, withHeading, type BranchOperation } from "../../../../runtime/values/index.ts";
+import { packWork, withHeading, type BranchOperation } from "../../../../runtime/base/values/index.ts";
 import { newJournal, sending } from "./journal.ts";
 import { call, fence, keyed, MESSAGE, OK, READ, started, WRITE } from "./own-tables.ts";
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { LATER } from "../../../../participant/resources/external/resource.ts";
-import { limits, packResults, packWork, unpackResults, withHeading } from "../../../../runtime/values/index.ts";
+import { limits, packResults, packWork, unpackResults, withHeading } from "../../../../runtime/base/values/index.ts";
 import { WRITE, READ, FAIL, MESSAGE, fence, call, keyed, OK, sql, ROWS, started, type Work } from "./own-tables.ts";
 
 test("a message is stored when the database has committed, and not before", async () => {

@@ -12,7 +12,7 @@ import {
 } from "../../../../participant/resources/external/resource.ts";
 import type { ResourceRequest, ResourceResult } from "../../../../protocols/index.ts";
 import type { ResourceCall } from "../../../../runtime/engine/index.ts";
-import { packResults, packWork, withHeading, type BranchOperation } from "../../../../runtime/values/index.ts";
+import { packResults, packWork, withHeading, type BranchOperation } from "../../../../runtime/base/values/index.ts";
 import { newJournal, sendersIn } from "./journal.ts";
 
 export const sql = (statement: string): BranchOperation => ({

@@ -7,7 +7,7 @@ import type { PartState } from "../../../../participant/resources/external/part-
 import { WithTickets, type WatchedPart } from "../../../../participant/resources/external/tickets.ts";
 import { Refusal } from "../../../../participant/sql/refusal.ts";
 import type { Decision, ResourceRequest } from "../../../../protocols/index.ts";
-import { systemScheduler } from "../../../../runtime/node/system.ts";
+import { systemScheduler } from "../../../../runtime/server/system.ts";
 
 afterEach(() => void vi.useRealTimers());
 

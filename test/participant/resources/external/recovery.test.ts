@@ -3,7 +3,7 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { ExternalResource, LATER } from "../../../../participant/resources/external/resource.ts";
 import type { ResourceCall } from "../../../../runtime/engine/index.ts";
-import { systemScheduler } from "../../../../runtime/node/system.ts";
+import { systemScheduler } from "../../../../runtime/server/system.ts";
 
 afterEach(() => void vi.useRealTimers());
 

@@ -5,7 +5,7 @@ import type { ExternalOperation } from "../../../../participant/resources/extern
 import { partId } from "../../../../participant/resources/external/parts.ts";
 import type { PartState } from "../../../../participant/resources/external/part-states.ts";
 import { WithTickets } from "../../../../participant/resources/external/tickets.ts";
-import { accidentIn, packResults } from "../../../../runtime/values/index.ts";
+import { accidentIn, packResults } from "../../../../runtime/base/values/index.ts";
 
 const TICKET: ExternalOperation = { kind: "ticket", act: "give", hash: "h", failure: "" };
 

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { failureOf } from "../../../../participant/resources/mariadb/failures.ts";
 import { statement, type ServerStatement } from "../../../../participant/resources/sql-common/server.ts";
 import { Refusal } from "../../../../participant/sql/refusal.ts";
-import { sqlFailureIn } from "../../../../runtime/errors/index.ts";
+import { sqlFailureIn } from "../../../../runtime/base/errors/index.ts";
 
 const callers = { ...statement("CALL commits()"), verb: "CALL" };
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { SessionWatch } from "../../../../participant/resources/mariadb/session-watch.ts";
-import { framePackets } from "../../../../runtime/values/index.ts";
+import { framePackets } from "../../../../runtime/base/values/index.ts";
 
 const withLength = (bytes: Buffer): Buffer => Buffer.concat([Buffer.of(bytes.length), bytes]);
 const report = (tracker: number, data: Buffer): Buffer => Buffer.concat([Buffer.of(tracker), withLength(data)]);

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { translatorFor } from "../../../../participant/resources/mariadb/statements.ts";
 import { amended, ServerRefusal, type CallerStatement } from "../../../../participant/resources/sql-common/server.ts";
-import type { SqlOperation } from "../../../../runtime/values/index.ts";
+import type { SqlOperation } from "../../../../runtime/base/values/index.ts";
 
 const translate = (statement: string, more: Partial<SqlOperation> = {}, losesSharedLocks?: boolean) =>
   translatorFor()({ kind: "sql", statement, parameters: [], expectRows: null, ...more }, losesSharedLocks);

@@ -3,8 +3,8 @@
 import { fileURLToPath } from "node:url";
 import { afterEach, expect, test, vi } from "vitest";
 import { readAddress as mariadb } from "../../../../participant/resources/mariadb/address.ts";
-import { readAddress as postgres } from "../../../../runtime/drivers/postgres-address.ts";
-import { databaseKindOf, isUrl, withoutPassword } from "../../../../runtime/values/index.ts";
+import { readAddress as postgres } from "../../../../runtime/databases/drivers/postgres-address.ts";
+import { databaseKindOf, isUrl, withoutPassword } from "../../../../runtime/base/values/index.ts";
 
 const FILE = fileURLToPath(import.meta.url);
 afterEach(() => void vi.unstubAllEnvs());

@@ -5,8 +5,8 @@ import { postgresServer } from "../../../../participant/resources/postgres/resou
 import { EnlistedBranch } from "../../../../participant/resources/sql-common/enlisted-branch.ts";
 import { mariadbServer } from "../../../../participant/resources/mariadb/resource.ts";
 import type { SqlServer, SqlServerOptions } from "../../../../participant/resources/sql-common/server.ts";
-import { levelComment, type IsolationName } from "../../../../runtime/sql/index.ts";
-import { LOCAL_TRANSACTION, type SqlOperation } from "../../../../runtime/values/index.ts";
+import { levelComment, type IsolationName } from "../../../../runtime/databases/sql/index.ts";
+import { LOCAL_TRANSACTION, type SqlOperation } from "../../../../runtime/base/values/index.ts";
 
 /** Nothing here connects. */
 const OPTIONS = { owner: "a", connections: 1, lockWaitMs: 1, statementMs: 1, warn: String };

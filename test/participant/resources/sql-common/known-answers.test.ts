@@ -2,14 +2,14 @@
 
 import { expect, test } from "vitest";
 import { runAsExpected } from "../../../../participant/resources/sql-common/known-answers.ts";
-import { levelComment } from "../../../../runtime/sql/index.ts";
+import { levelComment } from "../../../../runtime/databases/sql/index.ts";
 import {
   isNativeError,
   nativeReplyIn,
   nativeResult,
   isExpectationMet,
   withExpectation,
-} from "../../../../runtime/values/index.ts";
+} from "../../../../runtime/base/values/index.ts";
 
 const JOIN = `${levelComment({ kind: "join", isolation: "read committed", hasGuard: true })}SHOW timezone`;
 

@@ -6,7 +6,7 @@ import {
   savepointsAfter,
   type Savepoints,
 } from "../../../../participant/resources/sql-common/savepoints.ts";
-import { postgres } from "../../../../runtime/sql/index.ts";
+import { postgres } from "../../../../runtime/databases/sql/index.ts";
 
 /** @param script statements, and `send` for a message @returns the names of the savepoints that remain */
 function remainingAfter(script: string): string {

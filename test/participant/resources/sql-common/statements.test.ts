@@ -1,12 +1,12 @@
 /** Callers' SQL as it goes to PostgreSQL and MariaDB. */
 
 import { expect, test, vi } from "vitest";
-import { loadDriver } from "../../../../runtime/drivers/driver.ts";
+import { loadDriver } from "../../../../runtime/databases/drivers/driver.ts";
 import { translatorFor } from "../../../../participant/resources/mariadb/statements.ts";
 import { Translator } from "../../../../participant/resources/postgres/statements.ts";
 import { namesIn, piecesOf } from "../../../../participant/resources/sql-common/text.ts";
-import { mysql } from "../../../../runtime/sql/index.ts";
-import type { SqlOperation } from "../../../../runtime/values/index.ts";
+import { mysql } from "../../../../runtime/databases/sql/index.ts";
+import type { SqlOperation } from "../../../../runtime/base/values/index.ts";
 
 type Given = Pick<SqlOperation, "statement"> & Partial<SqlOperation>;
 const operationOf = (given: Given): SqlOperation => ({ kind: "sql", parameters: [], expectRows: null, ...given });

@@ -2,7 +2,7 @@
 
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
-import { tlsOptionsOf } from "../../../../runtime/drivers/address.ts";
+import { tlsOptionsOf } from "../../../../runtime/databases/drivers/address.ts";
 
 test.each([
   ["prefer", false, false],

@@ -24,7 +24,7 @@ import {
   type SqlValue,
   withHeading,
   type WorkHeading,
-} from "../../../../runtime/values/index.ts";
+} from "../../../../runtime/base/values/index.ts";
 
 export type Parameters = SqlOperation["parameters"];
 export type Sql = string | readonly [string, Parameters?, number?];

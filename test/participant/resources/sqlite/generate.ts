@@ -3,7 +3,7 @@
  * and CREATE TRIGGER, clause by clause.
  */
 
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 
 export class Dice {
   private state: number;

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import SqliteDatabase from "better-sqlite3";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { hasDeleteTrigger, type RandomStatement, type Shape } from "./generate.ts";
 
 /**

@@ -2,7 +2,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { BranchOperation } from "../../../../runtime/values/index.ts";
+import type { BranchOperation } from "../../../../runtime/base/values/index.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "./bench.ts";
 import { Dice } from "./generate.ts";

@@ -17,8 +17,8 @@ import { openSqliteResource } from "../../../../participant/resources/sqlite/ind
 import type { ResourceRequest } from "../../../../protocols/index.ts";
 import type { ResourceHost } from "../../../../runtime/engine/index.ts";
 import { openJournal } from "../../../../runtime/journal/index.ts";
-import { packWork } from "../../../../runtime/values/index.ts";
-import { WriteClaim, WriteLock } from "../../../../runtime/write-turns/index.ts";
+import { packWork } from "../../../../runtime/base/values/index.ts";
+import { WriteClaim, WriteLock } from "../../../../runtime/databases/write-turns/index.ts";
 import { coordinatorOptions, temporaryDirectory } from "../../../runtime/journal/journals.ts";
 import { byTier, firstSeed } from "../../../support/counts.ts";
 import { id, sql, voteOf } from "./bench.ts";

@@ -12,8 +12,8 @@ import {
   WriteTurns,
 } from "../../../../participant/resources/sqlite/write-turns/write-turns.ts";
 import type { ResourceHost } from "../../../../runtime/engine/index.ts";
-import { packWork } from "../../../../runtime/values/index.ts";
-import { WriteClaim, WriteLock } from "../../../../runtime/write-turns/index.ts";
+import { packWork } from "../../../../runtime/base/values/index.ts";
+import { WriteClaim, WriteLock } from "../../../../runtime/databases/write-turns/index.ts";
 import { Bench, id, sql, voteOf } from "./bench.ts";
 
 function open() {

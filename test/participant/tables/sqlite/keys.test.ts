@@ -8,7 +8,7 @@ import { modes } from "../../../../participant/resources/sqlite/rows/locks.ts";
 import { packRedo, type Redo, unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.ts";
 import { withoutForeignKeys } from "../../../../participant/resources/sqlite/prepare/bare-tables.ts";
 import { tokensOf } from "../../../../participant/sql/tokens.ts";
-import type { SqlValue } from "../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../runtime/base/values/index.ts";
 import { showResult } from "../../resources/sqlite/plain.ts";
 
 const text = fc.oneof(

@@ -5,7 +5,7 @@ import type { Engine } from "../../../../runtime/engine/index.ts";
 import type { Host } from "../../../../lab/simulate/world/host.ts";
 import { Judges } from "../../../../lab/simulate/checks/judges.ts";
 import { C } from "../../../../lab/simulate/setting.ts";
-import { idInBlock } from "../../../../service/grpc/index.ts";
+import { idInBlock } from "../../../../runtime/api/grpc/index.ts";
 import { World } from "../../../../lab/simulate/world/world.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,5 +1,5 @@
 import { test } from "vitest";
-import { CREATE_LARAVEL_PROJECT, isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
+import { CREATE_LARAVEL_PROJECT, isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { StartPage } from "./start-page.ts";
 
 /** Only `create-project` has a stand-in, since it would ask a registry. */

@@ -1,5 +1,5 @@
 import { test } from "vitest";
-import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
+import { isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { StartPage } from "./start-page.ts";
 
 /** `rails new` would ask a registry for gems. Here it takes Debian's, and leaves out three for development and Windows. */

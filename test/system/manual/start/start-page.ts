@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
-import { freePorts } from "../../../../runtime/process/ports.ts";
+import { freePorts } from "../../../../runtime/host/process/ports.ts";
 import { eventually } from "../../processes.ts";
 import { examplesOf, headingsOf, pageOf, textOf } from "../page.ts";
 import { Terminal } from "../terminal.ts";

@@ -6,13 +6,13 @@ import { fileURLToPath } from "node:url";
 import { Metadata } from "@grpc/grpc-js";
 import { Pool } from "pg";
 import { expect, onTestFinished, test } from "vitest";
-import { connect } from "../../../../client/index.ts";
-import { enlist } from "../../../../orm/index.ts";
-import { freePorts } from "../../../../runtime/process/ports.ts";
+import { connect } from "../../../../node/client/index.ts";
+import { enlist } from "../../../../node/enlist/index.ts";
+import { freePorts } from "../../../../runtime/host/process/ports.ts";
 import { startPuppet } from "../../../contract/puppet.ts";
 import { grpcClient, HEALTH } from "../../../integration/databases/enlist/grpc.ts";
-import { patchingHttp } from "../../../orm/globals.ts";
-import { ownFolder, programOf } from "../../../orm/service.ts";
+import { patchingHttp } from "../../../node/enlist/globals.ts";
+import { ownFolder, programOf } from "../../../node/enlist/service.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { runIn } from "../../../support/orms.ts";
@@ -30,7 +30,7 @@ const TABLES = [
 async function build(folder: string): Promise<string> {
   const take = pageOf("go/README.md#grpc");
   writeFileSync(join(folder, "main.go"), programOf("../../system/packages/go/transfer.go", take));
-  for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/orm/packages", file), join(folder, file));
+  for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/node/enlist/packages", file), join(folder, file));
   const script = `go mod edit -replace "nemcon.invalid/nemcon=$CLONE/go"; ${take("go get")} go build -buildvcs=false -o service .`;
   await runIn(folder, ["sh", "-ec", script], { CLONE: root });
   return join(folder, "service");

@@ -1,10 +1,10 @@
-/** The program of service/, with the contract's puppet in it. */
+/** The program of runtime/api/, with the contract's puppet in it. */
 
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startPuppet, type Puppet } from "../../../contract/puppet.ts";
-import { shared } from "../../../orm/shared.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { buildWithModule } from "../../proxy/services/go.ts";
 
 /** The names under which pgx and lib/pq register. */

@@ -3,7 +3,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Puppet } from "../../../contract/puppet.ts";
 import { sharedCoordinator, sharedServer } from "../../../integration/databases/enlist/servers.ts";
-import { shared } from "../../../orm/shared.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { countedWire } from "../../../support/counted-wire.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { DRIVERS, sharedService } from "./service.ts";

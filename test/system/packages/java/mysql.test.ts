@@ -11,7 +11,7 @@ import { createConnection } from "mariadb";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { startPuppet } from "../../../contract/puppet.ts";
 import { describeXa } from "../../../contract/xa.ts";
-import { shared } from "../../../orm/shared.ts";
+import { shared } from "../../../node/enlist/shared.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { javaOrms, type CommandLine } from "../../../support/orms.ts";
 import { buildSpring } from "../../proxy/services/spring.ts";

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { parseEnv } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { testCallers } from "../../../contract/callers.ts";
-import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
+import { isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { isNewestMissing, NEWEST } from "../../../support/newest.ts";
@@ -22,7 +22,7 @@ const saying = (words: string) => expect.stringContaining(words);
 for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })))
   describe.skipIf(isFrameworkMissing("laravel") || isNewestMissing || isMissing(kind))(`on ${kind}`, () => {
     const variables = Object.entries(versions).map((pair) => pair.join("="));
-    const front = [process.execPath, pathOf("../../../orm/frameworks/php-fpm.ts")];
+    const front = [process.execPath, pathOf("../../../node/enlist/frameworks/php-fpm.ts")];
     const build = async () => ["sh", "-c", IN_OWN_FOLDER, pathOf("callers.php"), ...variables, ...front] as const;
     const shop = testCallers(build, kind);
     const outcomeOf = async (steps: string[], options?: object) => ({

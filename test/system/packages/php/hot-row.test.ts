@@ -2,8 +2,8 @@
 
 import { describe, expect, onTestFinished, test } from "vitest";
 import { sharedCoordinator, sharedServer } from "../../../integration/databases/enlist/servers.ts";
-import { sendJoined } from "../../../orm/frameworks/joined.ts";
-import { isFrameworkMissing, startApplication } from "../../../orm/frameworks/launch.ts";
+import { sendJoined } from "../../../node/enlist/frameworks/joined.ts";
+import { isFrameworkMissing, startApplication } from "../../../node/enlist/frameworks/launch.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { eventually } from "../../processes.ts";
 

@@ -6,8 +6,12 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { sharedPartsSite } from "../../../contract/parts.ts";
 import { RESET } from "../../../contract/serial.ts";
-import { sendJoined } from "../../../orm/frameworks/joined.ts";
-import { CREATE_LARAVEL_PROJECT, isFrameworkMissing, startApplication } from "../../../orm/frameworks/launch.ts";
+import { sendJoined } from "../../../node/enlist/frameworks/joined.ts";
+import {
+  CREATE_LARAVEL_PROJECT,
+  isFrameworkMissing,
+  startApplication,
+} from "../../../node/enlist/frameworks/launch.ts";
 import { examplesOf, pageOf } from "../../manual/page.ts";
 import { Terminal } from "../../manual/terminal.ts";
 

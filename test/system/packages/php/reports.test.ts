@@ -1,8 +1,8 @@
 /** What has gone wrong in the transactions of Laravel's users, and the settings that its guides recommend. */
 
 import { describe } from "vitest";
-import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
-import { testReports, type Report } from "../../../orm/frameworks/reports.ts";
+import { isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
+import { testReports, type Report } from "../../../node/enlist/frameworks/reports.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { isNewestMissing, NEWEST } from "../../../support/newest.ts";
 import { isPgbouncerMissing, pgbouncer } from "../../../support/pgbouncer.ts";

@@ -5,7 +5,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { commandOf, isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
+import { commandOf, isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { isNewestMissing, NEWEST } from "../../../support/newest.ts";
 import { at, placesFor, Sidecars } from "../../proxy/sidecars.ts";
 

@@ -3,7 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { testCallers } from "../../../contract/callers.ts";
-import { isFrameworkMissing } from "../../../orm/frameworks/launch.ts";
+import { isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { isNewestMissing, NEWEST } from "../../../support/newest.ts";

@@ -7,8 +7,8 @@ import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { sharedPartsSite } from "../../../contract/parts.ts";
 import { RESET } from "../../../contract/serial.ts";
-import { sendJoined } from "../../../orm/frameworks/joined.ts";
-import { isFrameworkMissing, startApplication } from "../../../orm/frameworks/launch.ts";
+import { sendJoined } from "../../../node/enlist/frameworks/joined.ts";
+import { isFrameworkMissing, startApplication } from "../../../node/enlist/frameworks/launch.ts";
 import { pageOf } from "../../manual/page.ts";
 import { Terminal } from "../../manual/terminal.ts";
 

@@ -4,8 +4,8 @@ import { existsSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
 import { Pool } from "pg";
-import { connect } from "../../../../client/index.ts";
-import { enlist } from "../../../../orm/index.ts";
+import { connect } from "../../../../node/client/index.ts";
+import { enlist } from "../../../../node/enlist/index.ts";
 
 const [connectionString, port, services] = process.argv.slice(2);
 const pool = new Pool({ connectionString }).on("error", () => undefined);

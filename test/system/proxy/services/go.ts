@@ -3,14 +3,14 @@
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { version } from "../../../../runtime/process/index.ts";
+import { version } from "../../../../runtime/host/process/index.ts";
 import { runIn, type CommandLine } from "../../../support/orms.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 
 /** Builds the folder's Go files, which may import the module, GORM, sqlx and the drivers. @returns the program */
 export async function buildWithModule(folder: string): Promise<CommandLine> {
-  for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/orm/packages", file), join(folder, file));
+  for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/node/enlist/packages", file), join(folder, file));
   const edits = ["", "/nemcongrpc"].flatMap((path) => [
     `-require=nemcon.invalid/nemcon${path}@v${version()}`,
     `-replace=nemcon.invalid/nemcon${path}=${join(root, "go", path)}`,

@@ -22,7 +22,7 @@ type lockState struct {
 // The holder after an acquisition without an answer, until a read tells which one it was.
 const somebody = "?"
 
-// The share of a lock's time that its holder counts on, as in client/messaging/lock.ts.
+// The share of a lock's time that its holder counts on, as in node/client/messaging/lock.ts.
 const countedOnPercent = 99
 
 func lockModel(ops []operation) porcupine.Model {

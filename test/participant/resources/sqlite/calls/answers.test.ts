@@ -5,7 +5,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { unpackRedo } from "../../../../../participant/resources/sqlite/rows/redo.ts";
 import { openSqliteResource } from "../../../../../participant/resources/sqlite/index.ts";
 import type { ResourceHost } from "../../../../../runtime/engine/index.ts";
-import { type BranchOperation, limits } from "../../../../../runtime/values/index.ts";
+import { type BranchOperation, limits } from "../../../../../runtime/base/values/index.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 import { add, callOf, duringTurn, keyed, native, openIn, openShop, prepare, read, send, SHOP, work } from "./shop.ts";

@@ -2,7 +2,12 @@
 
 import type { SqliteSettings } from "../../../../../participant/resources/sqlite/index.ts";
 import type { ResourceAnswer, ResourceCall } from "../../../../../runtime/engine/index.ts";
-import { type BranchOperation, packWork, withHeading, type WorkHeading } from "../../../../../runtime/values/index.ts";
+import {
+  type BranchOperation,
+  packWork,
+  withHeading,
+  type WorkHeading,
+} from "../../../../../runtime/base/values/index.ts";
 import { type Bench, id, sql } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 

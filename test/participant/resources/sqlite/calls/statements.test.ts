@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { WorkConnection } from "../../../../../participant/resources/sqlite/prepare/connection.ts";
 import { LockTable } from "../../../../../participant/resources/sqlite/rows/locks.ts";
-import { limits } from "../../../../../runtime/values/index.ts";
+import { limits } from "../../../../../runtime/base/values/index.ts";
 import { type Bench, describeAnswer, id, resultsOf, type Sql, sql, voteOf } from "../bench.ts";
 import { add, callOf, native, openShop, prepare, read, SHOP, work } from "./shop.ts";
 

@@ -3,7 +3,7 @@
 import Database from "better-sqlite3";
 import { expect, onTestFinished } from "vitest";
 import type { SqliteSettings } from "../../../../../participant/resources/sqlite/statements/settings.ts";
-import type { PartAct, PartScript } from "../../../../../runtime/values/index.ts";
+import type { PartAct, PartScript } from "../../../../../runtime/base/values/index.ts";
 import { runAsPart } from "../../../../support/parts.ts";
 import { Bench, describeAnswer, id, voteOf } from "../bench.ts";
 

@@ -4,7 +4,7 @@ import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
 import { randomFor } from "../../../../../lab/random.ts";
 import { partWarnings } from "../../../../../participant/resources/sqlite/index.ts";
-import { PART_CHARACTERS } from "../../../../../runtime/values/index.ts";
+import { PART_CHARACTERS } from "../../../../../runtime/base/values/index.ts";
 import { firstSeed } from "../../../../support/counts.ts";
 import { application } from "./application.ts";
 

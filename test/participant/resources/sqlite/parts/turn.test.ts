@@ -5,8 +5,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { removeGuards } from "../../../../../participant/index.ts";
 import { dropOwnSchema } from "../../../../../runtime/journal/index.ts";
 import type { ResourceCall, ResourceHost } from "../../../../../runtime/engine/index.ts";
-import { packWork } from "../../../../../runtime/values/index.ts";
-import { WriteClaim } from "../../../../../runtime/write-turns/index.ts";
+import { packWork } from "../../../../../runtime/base/values/index.ts";
+import { WriteClaim } from "../../../../../runtime/databases/write-turns/index.ts";
 import { type Bench, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { application } from "./application.ts";
 

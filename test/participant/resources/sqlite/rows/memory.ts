@@ -5,7 +5,7 @@ import { onTestFinished } from "vitest";
 import type { Changes, RowChange } from "../../../../../participant/resources/sqlite/rows/redo.ts";
 import { Rows } from "../../../../../participant/resources/sqlite/rows/rows.ts";
 import { readSchema, type Schema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
-import type { SqlValue } from "../../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../../runtime/base/values/index.ts";
 
 type Values = readonly (string | number | null)[] | null;
 

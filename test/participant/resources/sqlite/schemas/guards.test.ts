@@ -4,7 +4,7 @@ import path from "node:path";
 import SqliteDatabase from "better-sqlite3";
 import { afterEach, describe, expect, test } from "vitest";
 import { removeGuards } from "../../../../../participant/index.ts";
-import { packWork } from "../../../../../runtime/values/index.ts";
+import { packWork } from "../../../../../runtime/base/values/index.ts";
 import { Bench, describeAnswer, id, redoOf, sql, voteOf, type Sql } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 

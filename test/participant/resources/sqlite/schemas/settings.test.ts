@@ -2,7 +2,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
-import { pragmasOf } from "../../../../../orm/enlist/routes/sqlite/pragmas.ts";
+import { pragmasOf } from "../../../../../node/enlist/routes/sqlite/pragmas.ts";
 import { missingSettings } from "../../../../../participant/resources/sqlite/index.ts";
 import { describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { openBench } from "../open-bench.ts";

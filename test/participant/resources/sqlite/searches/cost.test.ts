@@ -6,7 +6,7 @@ import { ChangeIndex } from "../../../../../participant/resources/sqlite/rows/ch
 import { noChanges } from "../../../../../participant/resources/sqlite/rows/redo.ts";
 import { conditionOn } from "../../../../../participant/resources/sqlite/statements/conditions.ts";
 import { readSchema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
-import { packWork } from "../../../../../runtime/values/index.ts";
+import { packWork } from "../../../../../runtime/base/values/index.ts";
 import { describeAnswer, id, sql, voteOf } from "../bench.ts";
 import { openBench } from "../open-bench.ts";
 

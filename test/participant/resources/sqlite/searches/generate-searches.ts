@@ -1,6 +1,6 @@
 /** Random searches and changes on a few small tables: ranges, joins, NULLs, collations, mixed types and automatic ids. */
 
-import type { SqlValue } from "../../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../../runtime/base/values/index.ts";
 import type { Dice, RandomStatement } from "../generate.ts";
 
 /** In a statement, this stands for an automatic id. The statement returns the id that it got. */

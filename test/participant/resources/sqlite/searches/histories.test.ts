@@ -5,7 +5,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import type { SqlValue } from "../../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../../runtime/base/values/index.ts";
 import { byTier, firstSeed } from "../../../../support/counts.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { Dice, type RandomStatement } from "../generate.ts";

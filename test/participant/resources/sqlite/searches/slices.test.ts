@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { finds, mayOverlap } from "../../../../../participant/resources/sqlite/rows/slices.ts";
 import { asCompared, conditionOn, ROWID } from "../../../../../participant/resources/sqlite/statements/conditions.ts";
 import { readSchema } from "../../../../../participant/resources/sqlite/statements/schema.ts";
-import type { SqlValue } from "../../../../../runtime/values/index.ts";
+import type { SqlValue } from "../../../../../runtime/base/values/index.ts";
 import { showResult } from "../plain.ts";
 
 const NUMBERS = [-2n, 2n, 10n, 2, 2.5, 2n ** 53n + 1n, 2 ** 53, 1e20, Number.NaN];

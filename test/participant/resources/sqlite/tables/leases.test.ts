@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { afterEach, expect, test } from "vitest";
 import { skipWhatWasUsed } from "../../../../../participant/tables/sqlite/tables.ts";
 import type { ResourceAnswer } from "../../../../../runtime/engine/index.ts";
-import type { FenceOperation, LeaseOperation } from "../../../../../runtime/values/index.ts";
+import type { FenceOperation, LeaseOperation } from "../../../../../runtime/base/values/index.ts";
 import { Bench, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { byTier } from "../../../../support/counts.ts";
 

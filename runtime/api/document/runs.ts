@@ -1,0 +1,116 @@
+/** The requests of a package that begins transactions (docs/internals/packages.md#beginning-a-transaction). */
+
+import { z } from "zod";
+import { limits } from "../../base/values/index.ts";
+import { LONGEST_TIMER_MS } from "../../base/timers/index.ts";
+import { anyText, compiled, expected, fields, read, text, whole } from "./reading.ts";
+
+const optional = anyText.default("");
+const flag = z.boolean(expected("true or false"));
+const leftMs = whole(LONGEST_TIMER_MS)
+  .min(1, expected("at least 1"))
+  .describe("The time that the work has left, in milliseconds.");
+
+function listOf<T extends z.ZodType>(item: T) {
+  return z.array(item, expected("a list")).max(limits.ticketsPerTransaction).default([]);
+}
+
+/** A text that nemcon has written as JSON, and that a package sends back. A later release may add fields. */
+function kept<T extends z.ZodType>(schema: T) {
+  return text.transform((json, { issues }) => {
+    try {
+      return schema.parse(JSON.parse(json));
+    } catch {
+      issues.push({ code: "custom", input: json, message: "expected the text of an earlier answer, unchanged" });
+      return z.NEVER;
+    }
+  });
+}
+
+const past = z.object({
+  runs: whole(),
+  since: whole(),
+  conflicts: whole(),
+  troubles: whole(),
+  conflict: anyText.nullable(),
+});
+const run = kept(
+  z.object({
+    transaction: text,
+    participant: anyText,
+    ticket: anyText,
+    process: anyText,
+    isKeyed: flag,
+    step: whole(),
+    began: whole(),
+    past,
+  }),
+).describe("The field `run` of the begin's answer.");
+
+const target = { participant: text, address: text.describe("The origin or the name that the application calls.") };
+const answer = {
+  status: whole(999),
+  headers: z.record(z.string(), anyText).default({}).describe("Those that begin with `nemcon-`, in lower case."),
+};
+
+const runBegin = fields({
+  participant: optional.describe("That of the package's own database; default: it has none."),
+  process: text.max(100).describe("A random name of the package's process."),
+  leftMs,
+  key: anyText.min(1, "the idempotency key is empty: give the transaction one, or leave it out").default(""),
+  keyAt: optional.describe("The participant that stores the key; default: the package's own."),
+  protocol: optional,
+  calls: listOf(fields(target)).describe("The calls that the work is expected to make. Each gets a ticket."),
+  past: kept(past).nullable().default(null).describe("For a rerun: the field `past` of the previous answer."),
+  joins: fields({ ticket: text, call: optional })
+    .nullable()
+    .default(null)
+    .describe("In the middle of a chain: the request's headers Nemcon-Ticket and Nemcon-Call."),
+});
+
+const runTicket = fields({ run, leftMs, ...target, calls: whole().default(0).describe("How many calls came before.") });
+
+const runReport = fields({
+  run,
+  leftMs: whole(LONGEST_TIMER_MS).describe("The time that the work has left, in milliseconds; 0: it is over."),
+  calls: listOf(
+    fields({
+      ...target,
+      ticket: text,
+      method: text,
+      path: optional,
+      accept: optional.describe("The call's header Nemcon-Accept."),
+      probe: fields(answer).optional(),
+      answer: fields(answer).optional(),
+      isUnreached: flag.default(false).describe("No connection could be made."),
+    }),
+  ),
+  unused: listOf(text).describe("The tickets that no call has taken."),
+  failure: optional.describe("Why the package's own part has failed, as in the header Nemcon-Failure."),
+  isClosing: flag.default(false).describe("The package has reported without awaiting the PREPARE of its own part."),
+  threw: optional.describe("The type of the error with which the work has ended."),
+  response: fields({ ...answer, accept: optional })
+    .optional()
+    .describe("In the middle of a chain: the handler's response, and its request's header Nemcon-Accept."),
+  once: optional.describe("What the work has done that no rollback undoes."),
+  value: optional.describe("The work's result as JSON, which is stored with the idempotency key."),
+});
+
+export const runSchemas = { runBegin, runTicket, runReport };
+
+const [compiledBegin, compiledReport] = [compiled(runBegin), compiled(runReport)];
+
+/** @throws INVALID_REQUEST */
+export function readRunBegin(json: string, source: string): z.output<typeof runBegin> {
+  return read(compiledBegin(), json, source, "");
+}
+
+/** @throws INVALID_REQUEST */
+export function readRunTicket(json: string, source: string): z.output<typeof runTicket> {
+  return read(runTicket, json, source, "");
+}
+
+/** @throws INVALID_REQUEST */
+export function readRunReport(json: string, source: string): z.output<typeof runReport> {
+  return read(compiledReport(), json, source, "");
+}
