@@ -77,7 +77,7 @@ export class Services {
   async bring(dialogue: Dialogue, participants: readonly NodeId[]): Promise<boolean> {
     const [first = ""] = participants;
     const given = await dialogue.request(first, "its tickets", (at) =>
-      at.interactive.tickets.giveAll(sessionOf(at, dialogue), [first, ...participants], dialogue.manner.statementMs),
+      at.interactive.tickets.giveAll(openOf(at, dialogue), [first, ...participants], dialogue.manner.statementMs),
     );
     if (given === null) return false;
     const [unused = "", ...others] = ticketsIn(given);
@@ -248,8 +248,11 @@ function executing(
 }
 
 /** @throws NemconError */
-function sessionOf({ sessions }: Coordinator, { id }: Dialogue): NonNullable<ReturnType<typeof sessions.get>> {
-  const session = sessions.get(id);
+function openOf(
+  { openTransactions }: Coordinator,
+  { id }: Dialogue,
+): NonNullable<ReturnType<typeof openTransactions.get>> {
+  const session = openTransactions.get(id);
   if (session === undefined) throw new NemconError("TICKET_REFUSED", `${id} is not open.`);
   return session;
 }

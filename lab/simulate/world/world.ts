@@ -383,8 +383,8 @@ export class World implements SimulatedSurroundings {
   ask(id: TransactionId): void {
     const at = this.coordinatorOf(id);
     at.guard(() => {
-      const { engine, sessions, protocolSelector } = at.coordinator;
-      if (sessions.get(id) !== undefined || !engine.mayTell(id)) return;
+      const { engine, openTransactions, protocolSelector } = at.coordinator;
+      if (openTransactions.get(id) !== undefined || !engine.mayTell(id)) return;
       const isAnswered = this.clients.send(at, () => `status of ${id}`);
       engine.ask(id, protocolSelector.forLookup(id), (answer) => {
         isAnswered();

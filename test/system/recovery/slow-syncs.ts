@@ -13,7 +13,7 @@ const indexes = new Map<string, number>();
 /** After SIGUSR2, the process dies just before or after the fsync with this number has covered anything. */
 const [moment, fatalNumber] = (process.env["KILL_AT_SYNC"] ?? "").split(" ");
 let count = Number.NaN;
-process.on("SIGUSR2", () => ((count = 0), console.log("counting")));
+process.on("SIGUSR2", () => ((count = 0), process.stdout.write("counting\n")));
 
 async function delayed(descriptor: number, done: (error: null) => void): Promise<void> {
   const log = fs.readlinkSync(`/proc/self/fd/${descriptor}`);

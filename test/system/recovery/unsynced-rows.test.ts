@@ -77,7 +77,7 @@ describe.skipIf(isMissing("postgres") || process.platform !== "linux")("nemcon s
     const settled = () => eventually("nothing is prepared", async () => (await server().prepared()).length === 0);
 
     /** Repeats each key first. */
-    const check = async () => {
+    const expectWhole = async () => {
       await serve();
       await settled();
       const client = connect(address);
@@ -91,13 +91,13 @@ describe.skipIf(isMissing("postgres") || process.platform !== "linux")("nemcon s
       expect(left.filter((id) => told[id] === "committed" || told[id] === "aborted")).toEqual(committed());
       expect(told.filter((outcome, id) => kinds[id]!.includes("key") && outcome !== "committed")).toEqual([]);
     };
-    return { directory, address, serve, order, committed, settled, check };
+    return { directory, address, serve, order, committed, settled, expectWhole };
   }
 
   test(
     "keeps each answer, and both databases alike, when it loses all that no fsync has covered",
     async () => {
-      const { directory, address, serve, order, committed, check } = await openShop("under_load");
+      const { directory, address, serve, order, committed, expectWhole } = await openShop("under_load");
       let [lost, placed] = [0, 0];
       for (let failure = 0; failure < FAILURES; failure += 1) {
         const [running, client, wanted] = [await serve(), connect(address), committed().length + 20];
@@ -111,7 +111,7 @@ describe.skipIf(isMissing("postgres") || process.platform !== "linux")("nemcon s
         await Promise.all(callers);
         lost += loseUnsynced(directory);
       }
-      await check();
+      await expectWhole();
       expect(lost).toBeGreaterThan(0);
     },
     60_000 * FAILURES,
@@ -121,7 +121,7 @@ describe.skipIf(isMissing("postgres") || process.platform !== "linux")("nemcon s
   test.for(aims.slice(0, inSoak ? aims.length : 1))(
     "does so after a power failure just %s each forced write of %s",
     async ([moment, kind]) => {
-      const { directory, address, serve, order, settled, check } = await openShop(
+      const { directory, address, serve, order, settled, expectWhole } = await openShop(
         `aim_${moment}_${KINDS.indexOf(kind)}`,
       );
       // An order has two votes, the decision and two outcomes. Those of the order before it may come first.
@@ -138,7 +138,7 @@ describe.skipIf(isMissing("postgres") || process.platform !== "linux")("nemcon s
         await isOver;
         lost += loseUnsynced(directory);
       }
-      await check();
+      await expectWhole();
       if (moment === "before") expect(lost).toBeGreaterThanOrEqual(7);
     },
   );
