@@ -16,8 +16,8 @@ export interface Ended {
 /** @param stop ends the job, and all processes that it has started */
 export async function runJob(root: string, { args, environment }: Job, stop: AbortSignal): Promise<Ended> {
   const folder = mkdtempSync(join(tmpdir(), "soak-"));
-  // PostgreSQL runs as another user.
-  chmodSync(folder, 0o755);
+  // PostgreSQL runs as another user, and pg_basebackup makes its own folder.
+  chmodSync(folder, 0o1777);
   const log = join(folder, "output");
   const descriptor = openSync(log, "a");
   const child = spawn(process.execPath, args, {
