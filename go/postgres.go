@@ -37,6 +37,8 @@ type postgresSession struct {
 	// owed ends the latest savepoint. It is sent with the session's next own statement, which saves a round trip.
 	owed       string
 	isPrepared bool
+	// isDurable says that the server has confirmed the PREPARE. Until then a crash may give number to another transaction.
+	isDurable bool
 }
 
 func beginOnPostgres(ctx context.Context, held *heldConnection, _ string) (joiner, error) {
@@ -75,7 +77,7 @@ func (s *postgresSession) prepare(ctx context.Context) error {
 	// No COMMIT of an ORM follows, so the session needs no empty transaction for it.
 	ending, isLast := strings.CutSuffix(s.prepareSQL, "; BEGIN READ ONLY")
 	err := s.execAfterOwed(ctx, ending)
-	s.isPrepared = isLast && err == nil
+	s.isDurable, s.isPrepared = err == nil, isLast && err == nil
 	return err
 }
 
@@ -199,6 +201,9 @@ func (s *postgresSession) hasCommitted(ctx context.Context) (status sql.NullBool
 	if sqlState(err) == "22023" {
 		// The server has not reached this number, so a failover has lost the part.
 		return sql.NullBool{Valid: true}, nil
+	}
+	if status.Bool && !s.isDurable {
+		return sql.NullBool{}, errUnknownDecision
 	}
 	return status, err
 }

@@ -265,7 +265,8 @@ func answerTo(ctx context.Context, r *run, report runReport, early func() (runAn
 	}
 	ending, failure := early()
 	if ending.Outcome == "aborted" && report.Failure != "" {
-		report.IsClosing = true
+		// nemcon ends the overlaps of a process whose PREPAREs fail, which an ended context is no sign of.
+		report.IsClosing = ctx.Err() == nil
 		if explained, unanswered := r.end(ctx, report, abortPatience); unanswered == nil {
 			return explained, nil
 		}

@@ -83,7 +83,12 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
   if (!(await nemcon.start())) throw new Error(nemcon.stderr);
 
   /** What the services have asked nemcon, and the paths whose next answers are lost, or become a page of another program. */
-  const gateway = { paths: [] as string[], lost: [] as string[], replaced: [] as string[] };
+  const gateway = {
+    paths: [] as string[],
+    lost: [] as string[],
+    replaced: [] as string[],
+    beforeReplacing: Promise.resolve(),
+  };
   const settled = () => eventually("nothing is prepared", async () => (await server.prepared()).length === 0);
   const passOn: RequestListener = (asked, response) => {
     const { url = "", method, headers } = asked;
@@ -91,7 +96,10 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
       gateway.paths.push(url);
       if (gateway.lost[0] === url) return void (gateway.lost.shift(), response.destroy());
       if (gateway.replaced[0] === url)
-        return void (gateway.replaced.shift(), settled().then(() => response.writeHead(404).end("<html>")));
+        return void (
+          gateway.replaced.shift(),
+          gateway.beforeReplacing.then(settled).then(() => response.writeHead(404).end("<html>"))
+        );
       answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
     });
     asked.pipe(sent.on("error", () => response.destroy()));

@@ -263,8 +263,10 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
   });
 
   describe.runIf(traits.overlaps && kind === "postgres")("a PREPARE beside the report", () => {
-    /** The PREPARE runs this statement of PL/pgSQL. */
-    const atPrepare = (statement: string) => `INSERT INTO late VALUES ($$${statement}$$)`;
+    const TRIGGER =
+      "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON late INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION run_late()";
+    /** The PREPARE runs this statement of PL/pgSQL. The participant does not see the order's own trigger, and lets it overlap. */
+    const atPrepare = (statement: string) => [TRIGGER, `INSERT INTO late VALUES ($$${statement}$$)`];
     const pageOf = async (path: string) => (await fetch(`http://${shop().nemcon.address}/v1/${path}`)).json();
     const isAskedFor = () =>
       expect.poll(async () => JSON.stringify(await pageOf("transactions"))).toContain('"state":"preparing"');
@@ -277,17 +279,17 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
         "CREATE TABLE gate ()",
         `CREATE FUNCTION run_late() RETURNS trigger LANGUAGE plpgsql
           AS $$ BEGIN EXECUTE format('DO %L', 'BEGIN ' || NEW.statement || '; END'); RETURN NULL; END $$`,
-        "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON late INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION run_late()",
       ),
     );
     // A server remembers the processes whose PREPARE has failed.
     afterEach(async () => {
       await shop().nemcon.kill();
-      await Promise.all([shop().nemcon.start(), shop().server.sql("orders", "DELETE FROM gate")]);
+      await shop().server.sql("orders", "DELETE FROM gate", "DROP TRIGGER IF EXISTS late ON late");
+      await shop().nemcon.start();
     });
 
     test("is awaited by the vote, and a connection that it loses runs the work again", async () => {
-      const order = outcomeOf([add("a"), call("stock", add("b")), "HOOKS", awaitGate]);
+      const order = outcomeOf([add("a"), call("stock", add("b")), "HOOKS", ...awaitGate]);
       await isAskedFor();
       const sleepers = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
       await expect.poll(() => shop().server.sql("orders", sleepers)).toHaveLength(1);
@@ -302,16 +304,43 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     });
 
     test("that meets a conflict runs the work again", async () => {
-      const conflict = atPrepare("RAISE serialization_failure");
-      expect(await outcomeOf([add("a"), call("stock", add("b")), `FIRST ${conflict}`])).toMatchObject({
+      const conflict = atPrepare("RAISE serialization_failure").map((step) => `FIRST ${step}`);
+      expect(await outcomeOf([add("a"), call("stock", add("b")), ...conflict])).toMatchObject({
         ended: "committed",
         runs: 2,
         items: "orders.a stock.b",
       });
     });
 
+    test("is not begun in a database with a deferrable constraint, whose wait no rule would end", async () => {
+      await shop().server.sql("orders", TRIGGER);
+      await shop().nemcon.kill();
+      await shop().nemcon.start();
+      const { transaction } = await outcomeOf(atPrepare("RAISE unique_violation").slice(1));
+      expect(await pageOf(`transactions/${transaction}`)).toMatchObject({ detail: saying("23505") });
+    });
+
+    test("that a crash has lost is not taken for the transaction that gets its number", async () => {
+      const { server, gateway } = shop();
+      const numbersAreUsed = Promise.withResolvers<void>();
+      gateway.replaced.push("/v1/runs/end");
+      gateway.beforeReplacing = numbersAreUsed.promise;
+      const order = shop().transact([add("a"), "HOOKS", ...awaitGate]);
+      await isAskedFor();
+      await server.kill();
+      await server.start();
+      await server.sql("orders", ...Array<string>(20).fill("SELECT txid_current()"));
+      numbersAreUsed.resolve();
+      const { ended, hooks } = await order;
+      expect([ended, hooks, await shop().takeItems()]).toEqual([
+        expect.toBeOneOf(["OUTCOME_UNKNOWN", "COORDINATOR_UNREACHABLE"]),
+        expect.not.stringContaining("committed"),
+        "",
+      ]);
+    });
+
     test("that fails tells its cause, and the next one tells the operator too", async () => {
-      const steps = [add("a"), call("stock", add("b")), "HOOKS", atPrepare("RAISE unique_violation")];
+      const steps = [add("a"), call("stock", add("b")), "HOOKS", ...atPrepare("RAISE unique_violation")];
       const [first, second] = [await outcomeOf(steps), await outcomeOf(steps)];
       const failed = { ended: "NOT_JOINED", detail: saying("23505"), runs: 1, hooks: "aborted;", items: "" };
       expect([first, second]).toMatchObject([failed, failed]);

@@ -87,7 +87,7 @@ export async function runCases(chosen: readonly BenchCase[], options: BenchOptio
     for (let round = 1; round <= rounds; round += 1)
       for (const each of family) {
         const leftMs = ((performance.now() - sinceMs) / (done - doneBefore)) * (rounds * cases.length - done);
-        const left = done === doneBefore ? "" : `; ${roughTime(leftMs)} left, without starts`;
+        const left = done === doneBefore ? "" : `; ${roughTime(leftMs)} of measuring left`;
         progress(`${(done += 1)} of ${rounds * cases.length}  round ${round} of ${rounds}: ${each.name}${left}`);
         const measured = await measure(stage, each, waysOf(each), round, secondsOf(each));
         // Work that has lost its race goes on for a moment, against processes that are being stopped.

@@ -1,6 +1,6 @@
 /** Which packages may report a run while they prepare its part (protocols §A.23-12). */
 
-import { FailedCall, reportsConflict } from "../../base/values/index.ts";
+import { FailedCall, printable, reportsConflict } from "../../base/values/index.ts";
 import { aborted, type TransactionOutcome } from "../outcome.ts";
 import type { RunReport } from "./requests.ts";
 
@@ -27,12 +27,14 @@ export class RunOverlaps {
   /** The coordinator has only seen that the part is not prepared. A package's second report says why. */
   explained(outcome: TransactionOutcome | null, { run, isClosing, failure }: RunReport): TransactionOutcome | null {
     if (isClosing !== true || failure === "" || outcome?.kind !== "aborted") return outcome;
-    if (outcome.reason !== "NOT_JOINED" && outcome.reason !== "TIMEOUT") return outcome;
+    if (outcome.reason !== "NOT_JOINED" || outcome.participant !== run.participant) return outcome;
     if (!FailedCall.reported(failure).isUnavailable) {
       this.failedMs.delete(run.process);
       this.failedMs.set(run.process, this.time.nowMs());
     }
-    const isConflict = outcome.participant === run.participant && reportsConflict(failure);
-    return isConflict ? aborted(run.transaction, "CONFLICT", outcome.detail, run.participant) : outcome;
+    const detail = `${run.participant}: Its PREPARE has failed: ${printable(failure)}`;
+    return reportsConflict(failure)
+      ? aborted(run.transaction, "CONFLICT", detail, run.participant)
+      : { ...outcome, detail };
   }
 }

@@ -50,7 +50,10 @@ export class Runs {
       keyAt: request.keyAt || (key === "" ? "" : participant),
       tickets: [...own, ...calls.map((call) => call.participant)],
     });
-    const { transaction, began, used } = begun;
+    const { transaction, began } = begun;
+    // It has ended while its key was taken, and an abort tells why.
+    const hasEnded = begun.used === null && own.length + calls.length > (begun.tickets?.length ?? 0);
+    const used = hasEnded ? await this.service.abort(caller, transaction) : begun.used;
     if (used?.kind === "aborted") {
       const run = { began, wasLost: false, obstacle: null, isWanted: false };
       return afterRun(past, used, run, startMs + leftMs);

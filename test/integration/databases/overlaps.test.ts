@@ -322,6 +322,26 @@ describe.skipIf(isMissing("postgres"))("overlapped PREPAREs", () => {
     expect((await next).kind).toBe("committed");
   });
 
+  test("after a lost answer to its PREPARE, a callee trusts the server's word only if that can't have crashed", async () => {
+    const { stock, site, order, voting } = await setUp();
+    const ended = Promise.withResolvers<unknown>();
+    site.listener = (request, response) =>
+      stock.middleware(request, response, () =>
+        stock.pool.query(ADD).then(() => (stock.afterDecision(ended.resolve), response.end())),
+      );
+    const [release, question] = [stock.holdPrepare(), Promise.withResolvers<void>()];
+    const outcome = order();
+    await voting("stock");
+    release("cut");
+    stock.tap.hold = ({ sent }) => (sent.includes("backend_start") ? question.promise : undefined);
+    expect((await outcome).kind).toBe("committed");
+    // A crash would end all sessions too.
+    const ofParticipants = "FROM pg_stat_activity WHERE application_name LIKE 'nemcon %'";
+    await stock.bank.sql(`SELECT pg_terminate_backend(pid, 60000) ${ofParticipants}`);
+    question.resolve();
+    expect(await ended.promise).toBe("unknown");
+  });
+
   test("a callee that loses its connection before its PREPARE arrives warns, and its caller may retry", async () => {
     const { stock, order, balances, voting } = await setUp();
     const warnings = watchWarnings();

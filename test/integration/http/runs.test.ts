@@ -332,3 +332,14 @@ test("a failed PREPARE does not undo the commit that an early report has asked f
   expect(await post("/end", early)).toMatchObject(committed);
   expect(await post("/end", { ...early, failure: "RESOURCE_FAILED The connection broke." })).toMatchObject(committed);
 });
+
+test("a transaction that ends while its key is taken begins no work", async () => {
+  const ended = { kind: "aborted", transaction: "t", reason: "CANNOT_PREPARE", detail: "Use 2pc.", retryable: false };
+  const service = { begin: async () => ({ transaction: "t", began: 1, used: null }), abort: async () => ended };
+  const request = { participant: "a", process: "p", ...LEFT, key: "k", keyAt: "", protocol: "", calls: [STOCK] };
+  const runs = new Runs(service as never);
+  expect(await runs.begin({ ...LEFT, signal: null }, { ...request, past: null, joins: null })).toMatchObject({
+    next: "return",
+    reason: "CANNOT_PREPARE",
+  });
+});

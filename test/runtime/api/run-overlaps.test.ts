@@ -9,31 +9,31 @@ const LOST = aborted("t", "NOT_JOINED", "It has rolled back.", "orders");
 const report = (failure: string, process = "one", isClosing = true) =>
   ({ run: { transaction: "t", participant: "orders", process }, failure, isClosing }) as RunReport;
 
+const allowed = (overlaps: RunOverlaps) => ["one", "two"].filter((each) => overlaps.allows(each));
+
 test.for([
-  ["a failure by its data", LOST, report("OPERATION_FAILED 23505"), false],
-  ["a wait until the timeout", aborted("t", "TIMEOUT", ""), report("OPERATION_FAILED 57014"), false],
-  ["an outage", LOST, report("RESOURCE_FAILED It is down."), true],
-  ["an abort that has cancelled it", aborted("t", "CONFLICT", ""), report("OPERATION_FAILED 57014"), true],
-  ["a lost answer", { kind: "committed", transaction: "t" }, report("OPERATION_FAILED 08P01"), true],
-  ["an awaited failure", LOST, report("CONFLICT 40001", "one", false), true],
-  ["the first report", LOST, report(""), true],
-  ["a leave", null, report("OPERATION_FAILED 23505"), true],
-] as const)("after %s the outcome stays, and whether the process may overlap is known", ([, given, told, may]) => {
+  ["a timeout", aborted("t", "TIMEOUT", "", "orders"), report("OPERATION_FAILED 57014")],
+  ["another service's failure", { ...LOST, participant: "stock" }, report("CONFLICT 40001")],
+  ["a lost answer", { kind: "committed", transaction: "t" }, report("OPERATION_FAILED 08P01")],
+  ["an awaited failure", LOST, report("CONFLICT 40001", "one", false)],
+  ["the first report", LOST, report("")],
+  ["a leave", null, report("OPERATION_FAILED 23505")],
+] as const)("after %s the outcome stays, and the process goes on overlapping", ([, given, told]) => {
   const overlaps = new RunOverlaps({ nowMs: () => 0 });
   const outcome = given as typeof LOST;
   expect(overlaps.explained(outcome, told)).toBe(outcome);
-  expect([overlaps.allows("one"), overlaps.allows("two")]).toEqual([may, true]);
+  expect(allowed(overlaps)).toEqual(["one", "two"]);
 });
 
-test("a conflict is the reason only if the part's own absence has caused the abort", () => {
+test.for([
+  ["OPERATION_FAILED 0A000", "NOT_JOINED", ["two"]],
+  ["CONFLICT 40001", "CONFLICT", ["two"]],
+  ["RESOURCE_FAILED It is down.", "NOT_JOINED", ["one", "two"]],
+] as const)("a PREPARE that fails with %s aborts with %s, and leaves the overlap to %j", ([failure, reason, left]) => {
   const overlaps = new RunOverlaps({ nowMs: () => 0 });
-  const outcomes = [LOST, { ...LOST, participant: "stock" }].map((each) =>
-    overlaps.explained(each, report("CONFLICT 40001")),
-  );
-  expect(outcomes).toMatchObject([
-    { reason: "CONFLICT", retryable: true, participant: "orders", detail: LOST.detail },
-    { reason: "NOT_JOINED" },
-  ]);
+  const detail = `orders: Its PREPARE has failed: ${failure}`;
+  expect(overlaps.explained(LOST, report(failure))).toMatchObject({ reason, participant: "orders", detail });
+  expect(allowed(overlaps)).toEqual(left);
 });
 
 test("a process overlaps again ten minutes after its latest failure", () => {
@@ -43,6 +43,6 @@ test("a process overlaps again ten minutes after its latest failure", () => {
     overlaps.explained(LOST, report("OPERATION_FAILED 23505", process));
     nowMs += 1;
   }
-  const allowedAt = (atMs: number) => ((nowMs = atMs), ["one", "two"].filter((each) => overlaps.allows(each)));
+  const allowedAt = (atMs: number) => ((nowMs = atMs), allowed(overlaps));
   expect([600_001, 600_002, 600_003].map(allowedAt)).toEqual([[], ["two"], ["one", "two"]]);
 });

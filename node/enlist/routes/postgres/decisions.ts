@@ -1,5 +1,6 @@
 /** Learns the decisions of prepared parts from PostgreSQL itself, since a callee need not know any coordinator. */
 
+import { NemconError } from "../../../../runtime/base/errors/index.ts";
 import { propertyOf } from "../../properties.ts";
 import { pollDecision } from "../../core/decision.ts";
 import type { Lender } from "../../core/ports.ts";
@@ -16,6 +17,18 @@ export interface DecisionLender extends Pick<Lender, "take" | "give"> {
   connectExtra?(): Promise<object>;
 }
 
+export interface AskedPart {
+  /** Its `txid_current()`. */
+  readonly number: string;
+  /** By `performance.now()`, before it had that number. */
+  readonly joinedMs: number;
+  /** Whether the server has confirmed its PREPARE. Without that, a crash may give the number to another transaction. */
+  isDurable: boolean | Promise<boolean>;
+}
+
+/** A participant's session that is older than the part, whose age is given in milliseconds, has outlived no crash. */
+const IF_NO_CRASH = `SELECT 'committed' FROM pg_stat_activity WHERE application_name ~ '^nemcon [0-9a-f]{22}$'
+  AND backend_start < now() - $1::float8 * interval '1 ms' LIMIT 1`;
 /** How long a question waits for a connection of the pool, in milliseconds. */
 const POOL_WAIT_MS = 100;
 /** The SQLSTATE for a transaction number that the server has not reached, as after a failover that lost the part. */
@@ -32,22 +45,30 @@ export class PgDecisions {
     this.lender = lender;
   }
 
-  /** Waits until the decision is applied. @param number the part's `txid_current()` */
-  hasCommitted(number: string, transaction: string): Promise<boolean> {
-    return pollDecision({
-      transaction,
-      ask: async () => {
-        const status = await this.askInTurn(number);
-        return status === "in progress" ? null : status === "committed";
-      },
-      isPermanent: (error) => this.lender.isEnded?.() === true || propertyOf(error, "code") === FUTURE_NUMBER,
-    });
+  /** Waits until the decision is applied. @throws if it can never be learned */
+  async hasCommitted(part: AskedPart, transaction: string): Promise<boolean> {
+    const ask = (sql: string, value: () => string): Promise<boolean> =>
+      pollDecision({
+        transaction,
+        ask: async () => {
+          const status = await this.askInTurn(sql, value);
+          return status === "in progress" ? null : status === "committed";
+        },
+        isPermanent: (error) => this.lender.isEnded?.() === true || propertyOf(error, "code") === FUTURE_NUMBER,
+      });
+    const hasCommitted = await ask("SELECT txid_status($1)", () => part.number);
+    if (!hasCommitted || (await part.isDurable)) return hasCommitted;
+    if (await ask(IF_NO_CRASH, () => String(performance.now() - part.joinedMs))) return true;
+    throw new NemconError(
+      "NOT_ACTIVE",
+      "The PREPARE got no answer, and PostgreSQL may have crashed or failed over since.",
+    );
   }
 
-  private askInTurn(number: string): Promise<string | undefined> {
+  private askInTurn(sql: string, value: () => string): Promise<string | undefined> {
     this.questions += 1;
     const answer = this.lastQuestion
-      .then(() => this.ask(number))
+      .then(() => this.ask(sql, value))
       .finally(() => {
         this.questions -= 1;
         if (this.questions === 0) this.closeExtra();
@@ -56,13 +77,13 @@ export class PgDecisions {
     return answer;
   }
 
-  private async ask(number: string): Promise<string | undefined> {
+  private async ask(sql: string, value: () => string): Promise<string | undefined> {
     const connection = this.extra ?? (await this.connect());
     const isPooled = connection !== this.extra;
     // A pool does not listen to a lent connection, whose error would end the process.
     connection.on("error", ignore);
     try {
-      const rows = await textRows(connection, "SELECT txid_status($1)", [number]);
+      const rows = await textRows(connection, sql, [value()]);
       connection.off("error", ignore);
       if (isPooled) this.lender.give(connection, false);
       return rows[0]?.[0];

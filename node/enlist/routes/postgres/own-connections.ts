@@ -10,7 +10,7 @@ import { markOutage } from "../../core/outage.ts";
 import type { Lender, PartRoute } from "../../core/ports.ts";
 import type { RouteScope } from "../../core/scope-ports.ts";
 import { EndOfTransactionCache } from "./catalog.ts";
-import { PgDecisions } from "./decisions.ts";
+import { PgDecisions, type AskedPart } from "./decisions.ts";
 import { textRows, type PgConnection } from "./driver.ts";
 import { join } from "./join.ts";
 import { OverlappedPrepares } from "./overlapped-prepares.ts";
@@ -51,7 +51,9 @@ export class OwnConnections {
     try {
       const { isolation, independentCalls = false, guard: hasGuard = true } = this.options;
       const schema = await this.catalog.get(connection);
+      const joinedMs = performance.now();
       const [level, number = "", last = ""] = await join(connection, ticket, isolation);
+      const asked: AskedPart = { number, joinedMs, isDurable: true };
       const query: TextQuery = async (sql, value) => String(await textRows(connection, sql, [value]));
       const others = ticket === null || independentCalls ? null : new OtherParts(query, last);
       await others?.noteEarlier(secondCall.canShare);
@@ -76,6 +78,10 @@ export class OwnConnections {
           // The part may be prepared all the same, and only the coordinator knows.
           onError = () => undefined;
           const prepared = connection.query([...owed, ...checks, ...ending].join("; ")).then(() => give(false), fail);
+          asked.isDurable = prepared.then(
+            () => true,
+            () => false,
+          );
           return this.overlapped.follow(scope, prepared);
         }
         const unseen =
@@ -86,7 +92,7 @@ export class OwnConnections {
         await secondCall.refuse(unseen);
       };
       const hasCommitted =
-        ticket === null ? null : (): Promise<boolean> => this.decisions.hasCommitted(number, scope.transactionId);
+        ticket === null ? null : (): Promise<boolean> => this.decisions.hasCommitted(asked, scope.transactionId);
       return new OwnRoute({
         scope,
         connection,

@@ -403,7 +403,8 @@ final class Part {
       statement.setQueryTimeout(OUTCOME_TIMEOUT_SECONDS);
       var row = statement.executeQuery(database.outcomeQuery());
       return switch (row.next() ? "" + row.getString(1) : "") {
-        case "committed" -> Sidecar.Outcome.COMMITTED;
+        // Until a PREPARE is confirmed, a crash may give its number to another transaction.
+        case "committed" -> isPrepared ? Sidecar.Outcome.COMMITTED : Sidecar.Outcome.UNKNOWN;
         case "aborted" -> Sidecar.Outcome.ABORTED;
         default -> Sidecar.Outcome.UNKNOWN;
       };
