@@ -322,6 +322,13 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
 
     test("that a crash has lost is not taken for the transaction that gets its number", async () => {
       const { server, gateway } = shop();
+      // The participant's first ticket may write, and the log's writer would save the number.
+      await outcomeOf([add("first")]);
+      const [[writer]] = (await server.sql(
+        "",
+        "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'",
+      )) as [[string]];
+      process.kill(Number(writer), "SIGSTOP");
       const numbersAreUsed = Promise.withResolvers<void>();
       gateway.replaced.push("/v1/runs/end");
       gateway.beforeReplacing = numbersAreUsed.promise;

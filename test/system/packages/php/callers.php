@@ -1,6 +1,7 @@
 <?php
 
-// The routes by which test/node/enlist/frameworks/laravel.php is the program of test/contract/callers.ts. `EVAL CODE` runs PHP.
+// The routes by which test/node/enlist/frameworks/laravel.php is the program of test/contract/callers.ts.
+// `EVAL CODE` runs PHP.
 
 namespace Callers;
 
