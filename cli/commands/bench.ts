@@ -139,7 +139,10 @@ function casesOf({ only, shop, production, tpcc, rows }: Options, { allCases, ca
   const byDefault = allCases.filter(({ name, load }) => name.startsWith(prefix) && (prefix === "" || load.size === 1));
   const named = only?.split(",").flatMap((word) => {
     const found = casesNamed(word.startsWith(prefix) ? word : prefix + ((tpcc && TPCC_BASELINES.get(word)) ?? word));
-    if (found.length === 0) throw usage(`There is no case "${word}". nemcon bench --list prints all.`);
+    if (found.length === 0)
+      throw usage(
+        `There is no case "${word.startsWith(prefix) ? "" : prefix}${word}". nemcon bench --list prints all.`,
+      );
     return found;
   });
   const cases = named === undefined ? byDefault : allCases.filter((each) => named.includes(each));

@@ -75,7 +75,7 @@ test("every command that a message or a page names is there", async () => {
   const commands = new Set((await all()).map((words) => words.join(" ")));
   const root = new URL("../../", import.meta.url);
   const files = globSync(
-    "{*.md,docs/**/*.md,{cli,client,coordinator,participant,acceptor,runtime,testing,lab}/**/*.ts}",
+    "{*.md,docs/**/*.md,{cli,node,coordinator,participant,acceptor,runtime,sidecar,lab}/**/*.ts}",
     {
       cwd: root,
     },

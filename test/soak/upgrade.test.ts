@@ -1,6 +1,5 @@
 /** Today's servers and library together with those of the release before, which is built from the history (docs/operate/upgrading.md). */
 
-import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -190,9 +189,7 @@ describe.skipIf(isMissing("postgres") || isMissing("mariadb"))("on every route",
     for (const servers of [released, today, released]) {
       await cluster.start(cluster.servers, servers.command);
       for (const library of [released, today]) {
-        const { enlist } = (await import(
-          new URL("../orm/index.ts", pathToFileURL(library.command)).href
-        )) as typeof Orm;
+        const { enlist } = (await import(library.sourceOf("./orm"))) as typeof Orm;
         const client = library.connect(cluster.addresses, { defaultTimeoutMs: 60_000 });
         onTestFinished(() => client.close());
         const callees = PARTICIPANTS.map((participant) => {
@@ -236,9 +233,7 @@ describe.skipIf(isMissing("postgres") || isMissing("mariadb"))("on every route",
       for (const server of cluster.servers)
         await cluster.start([server], (server.name === "c" ? coordinator : participants).command);
       for (const library of [released, today]) {
-        const { enlist } = (await import(
-          new URL("../orm/index.ts", pathToFileURL(library.command)).href
-        )) as typeof Orm;
+        const { enlist } = (await import(library.sourceOf("./orm"))) as typeof Orm;
         const client = library.connect(cluster.addresses, { defaultTimeoutMs: 60_000 });
         const home = new Pool({ connectionString: databases.home });
         const other = new Pool({ connectionString: databases.other });

@@ -81,7 +81,7 @@ elsewhere:
     in: [branch, mysql]
     test: test/integration/databases/enlist/mysql.test.ts
   - request: "returns an Observable or a generator to `join` or `transact`"
-    remedy: "[consume it within the work](../../orm/README.md#lazy-results)"
+    remedy: "[consume it within the work](../../node/enlist/README.md#lazy-results)"
     in: [own, branch, mysql]
     test: test/integration/databases/enlist/frameworks.test.ts
   - request: "borrows through a wrapper of Knex or Sequelize that returns a connection from elsewhere"

@@ -39,7 +39,7 @@ test("many aborted requests do not hide the error of a statement", () => {
 
 test("the reference lists exactly the codes of both libraries", () => {
   const used = new Set([
-    ...codesIn("{orm,client}/**/*.ts", /(?:warnOnce\(\s*|code: )"(NEMCON_\w+)"/g),
+    ...codesIn("node/**/*.ts", /(?:warnOnce\(\s*|code: )"(NEMCON_\w+)"/g),
     ...codesIn("python/src/**/*.py", /warn\w*\(\s*"(NEMCON_\w+)"/g),
   ]);
   expect(new Set(codesIn("docs/use/aborts.md", /^\| `(NEMCON_\w+)`/gm))).toEqual(used);

@@ -14,15 +14,18 @@ export interface Release {
   readonly command: string;
   /** Typed as today's, of which an earlier one has a part. */
   readonly connect: typeof connect;
+  /** The URL of the source of an entry of the package, such as `./orm`. */
+  sourceOf(entry: string): string;
 }
 
 /** Checks a commit out and installs its packages, once on a machine. @param commit null: the files of this clone */
 export async function releaseOf(commit: string | null): Promise<Release> {
   const root = commit === null ? repository : checkOut(commit);
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const entry = join(root, exports["."].default.replace("dist/", "").replace(/js$/, "ts"));
-  const library = (await import(pathToFileURL(entry).href)) as Pick<Release, "connect">;
-  return { command: join(root, "cli", "main.ts"), connect: library.connect };
+  const sourceOf = (entry: string): string =>
+    pathToFileURL(join(root, exports[entry].default.replace("dist/", "").replace(/js$/, "ts"))).href;
+  const library = (await import(sourceOf("."))) as Pick<Release, "connect">;
+  return { command: join(root, "cli", "main.ts"), connect: library.connect, sourceOf };
 }
 
 function checkOut(commit: string): string {

@@ -92,7 +92,9 @@ export function enlistSqlite(given: SqliteOptions): SqliteService {
 }
 
 function noStream(): never {
-  throw invalid("Kysely's stream() is refused: nemcon returns all rows of a result at once. Read pages with LIMIT.");
+  throw invalid(
+    "Kysely's stream() is refused, since nemcon returns all rows of a result at once. Read pages with LIMIT.",
+  );
 }
 
 /** @throws NemconError INVALID_REQUEST */

@@ -109,12 +109,12 @@ test.each([
   expect(bench.run(id(3), sql(INSERT))[0]!.rows.join()).toBe(`${next}`);
 });
 
-test("the process stops if a mark would not cover an inserted id", () => {
+test("the process stops if a high value would not cover an inserted id", () => {
   const bench = openBench(`${SCHEMA}; DELETE FROM Sale; UPDATE sqlite_sequence SET seq = 9`);
   const stuck = vi.spyOn(Rows.prototype, "sequence").mockReturnValue(9n);
   onTestFinished(() => stuck.mockRestore());
   const insert = sql("INSERT INTO Sale VALUES (10, NULL)");
-  expect(() => bench.prepare(id(1), insert)).toThrow("a mark covers each inserted id");
+  expect(() => bench.prepare(id(1), insert)).toThrow("a high value covers each inserted id");
 });
 
 test("the id of the committed mark may be inserted again", () => {
