@@ -4,7 +4,7 @@
  * share is not refused because of others (shares.ts).
  */
 
-import type { NodeId, TransactionId } from "../../protocols/index.ts";
+import { assert, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import { NemconError } from "../../runtime/base/errors/index.ts";
 import { SequenceMap } from "../../runtime/base/packing/index.ts";
 import { ConcurrencyLimit, type Slot } from "./concurrency-limit.ts";
@@ -189,6 +189,7 @@ export class Admission {
     timeoutMs: number,
     caller?: string,
   ): void {
+    assert(!this.permits.has(id), "a transaction is admitted once");
     this.permits.set(id, this.enter(participants, sizeBytes, timeoutMs, caller));
   }
 

@@ -1,5 +1,6 @@
 /** How much of something each caller uses, and what its fair share is. */
 
+import { assert } from "../../protocols/index.ts";
 interface Use {
   readonly caller: string;
   amount: number;
@@ -15,6 +16,7 @@ export class Shares {
     const use = this.useOf(caller);
     const before = use.amount;
     use.amount += amount;
+    assert(use.amount >= 0, "no caller gives back more than it has taken");
     if (use.amount === 0) this.used.delete(caller);
     else if (before === 0) this.used.set(caller, use);
   }

@@ -4,6 +4,7 @@
  */
 
 import {
+  assert,
   unlinked,
   type AbortReason,
   type Answer,
@@ -156,6 +157,7 @@ export class OpenTransactions {
       caller = "",
     } = options;
     const { clock, scheduler } = this.ports;
+    assert(!this.open.has(id), "an id is opened once");
     const expiresMs = clock.nowMs() + openMs;
     const open: OpenTransaction = {
       id,
@@ -191,13 +193,19 @@ export class OpenTransactions {
     return this.open.get(id);
   }
 
+  private isOpen(open: OpenTransaction): boolean {
+    return this.open.get(open.id) === open;
+  }
+
   all(): IterableIterator<OpenTransaction> {
     return this.open.values();
   }
 
   /** Removes the transaction. Waiting calls are told that the transaction has aborted. */
   end(open: OpenTransaction, { reason, detail, participant }: Cause): void {
-    if (this.open.delete(open.id)) this.shares.add(open.caller, -1);
+    assert(this.isOpen(open), "a transaction ends once");
+    this.open.delete(open.id);
+    this.shares.add(open.caller, -1);
     open.idle.cancel();
     open.heartbeat?.cancel();
     open.expiry.cancel();
@@ -259,6 +267,7 @@ export class OpenTransactions {
     done: (worked: Worked) => void,
     caller = open.caller,
   ): void {
+    assert(this.isOpen(open), "only an open transaction takes work");
     this.touch(open);
     let branch = open.branches.get(participant);
     if (branch === undefined) {
@@ -308,6 +317,7 @@ export class OpenTransactions {
       this.ports.abandon(open, this.ports.causeAfter?.(open, cause) ?? cause);
       return;
     }
+    assert(item.number === branch.answered + 1, "work is answered in its order");
     branch.token ??= body.token;
     branch.answered = item.number;
     branch.hasWorked ||= body.kind === "worked";
@@ -334,6 +344,7 @@ export class OpenTransactions {
 
   /** The branches of the transaction, as the commit uses them (protocols §0.1 W5). */
   plans(open: OpenTransaction): BranchPlan[] {
+    assert(this.isOpen(open), "only an open transaction begins its commit or its abort");
     return [...open.branches].map(([participant, { token, answered }]) => ({
       participant,
       token,
@@ -344,6 +355,8 @@ export class OpenTransactions {
 
   /** Starts the idle timeout anew. */
   touch(open: OpenTransaction): void {
+    // A ticket may be given just after its transaction has ended, and a timer would then end that again.
+    if (!this.isOpen(open)) return;
     open.idle.cancel();
     open.idle = this.ports.scheduler.after(this.times.idleMs, () => {
       if (this.isBusy(open)) this.touch(open);
@@ -397,7 +410,7 @@ export class OpenTransactions {
   private watch(open: OpenTransaction, to: NodeId, item: Item): void {
     const leftMs = item.deadlineMs - this.ports.clock.nowMs();
     item.timer = this.ports.scheduler.after(Math.max(1, Math.min(this.times.resendMs, leftMs)), () => {
-      const current = this.open.get(open.id) === open && open.branches.get(to)?.waiting[0] === item;
+      const current = this.isOpen(open) && open.branches.get(to)?.waiting[0] === item;
       if (!current) return;
       if (this.ports.clock.nowMs() >= item.deadlineMs) {
         this.ports.abandon(open, this.silence(to));

@@ -1,6 +1,7 @@
 /** Hands transactions to the engine, whole or interactive, and passes their outcomes on. */
 
 import {
+  assert,
   protocols,
   type AbortReason,
   type Answer,
@@ -57,7 +58,7 @@ export interface RunnerOptions {
   readonly times: { readonly voteMs: number };
   readonly clock: Clock;
   readonly engine: Pick<Engine, "queuedCount" | "services" | "start"> & ConvoysOptions["engine"];
-  readonly openTransactions: Pick<OpenTransactions, "end" | "get" | "plans" | "size">;
+  readonly openTransactions: Pick<OpenTransactions, "end" | "get" | "isBusy" | "plans" | "size">;
   readonly groups: Pick<Groups, "all">;
   readonly ids: Pick<Ids, "next">;
   readonly protocolSelector: Pick<ProtocolSelector, "forLookup" | "groupFor" | "groupNameFor">;
@@ -147,6 +148,7 @@ export class TransactionRunner {
 
   /** Commits an open transaction whose work was done under tokens. */
   startOpen(open: OpenTransaction, timeoutMs: number, onOutcome: OnOutcome, answerWhen?: AnswerWhen): void {
+    assert(!this.openTransactions.isBusy(open), "a commit includes all work that was sent");
     const branches = this.openTransactions.plans(open);
     this.openTransactions.end(open, COMMITTING);
     const { id: transaction, protocol, began } = open;
@@ -177,6 +179,10 @@ export class TransactionRunner {
   /** Starts the commit. If a participant is down, the transaction aborts at once and nobody is asked to vote. */
   startInEngine(request: Started, told: (answer: Answer) => void, hooks?: WriteHooks): void {
     const { branches } = request;
+    assert(
+      this.openTransactions.get(request.transaction) === undefined,
+      "a transaction that commits takes no more work",
+    );
     const isDown = ({ participant }: BranchPlan): boolean => this.options.downNodes.isDown(participant);
     const cause =
       this.options.downNodes.areAnyAbsent && branches.some(isDown)

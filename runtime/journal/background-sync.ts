@@ -4,6 +4,7 @@
  * that precede its start. A power failure takes the others, on which nothing has relied (protocols §0.1, W1 and W2).
  */
 
+import { assert } from "../../protocols/index.ts";
 import { closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
 
 import type Database from "better-sqlite3";
@@ -48,6 +49,7 @@ export class BackgroundSync implements LaterJournal {
 
   /** To be called after each commit. */
   wrote(end: LastRow): void {
+    assert(!this.isClosed && end.sequence >= this.end.sequence, "an open journal only grows");
     this.end = end;
     this.writtenCount += 1;
     this.syncNext();
@@ -74,6 +76,10 @@ export class BackgroundSync implements LaterJournal {
       if (this.isClosed) return closeSync(this.descriptor);
       // No further fsync begins, since one after a failure may succeed without the lost pages.
       if (error !== null) return this.listener.failed(error);
+      assert(
+        count > this.durableCount && end.sequence >= this.durableSequence,
+        "each fsync covers more than the one before",
+      );
       this.listener.synced(end, beganMs);
       [this.durableCount, this.durableSequence, this.isSyncing] = [count, end.sequence, false];
       this.syncNext();

@@ -1,5 +1,6 @@
 /** The journal that a running node writes: one row a turn, in the same transaction as the resource's changes. */
 
+import { assert } from "../../protocols/index.ts";
 import { existsSync, readFileSync } from "node:fs";
 import type Database from "better-sqlite3";
 
@@ -241,6 +242,7 @@ export class SqliteJournal implements Journal {
 
   /** Forces the records of those votes, and clears `mayLackVotes` in the same transaction. */
   addLackingVotes(entries: readonly Entry[]): void {
+    assert(this.mayLackVotes, "only a journal that lacks votes is migrated");
     this.meta = { ...this.meta, format: JOURNAL_FORMAT };
     this.transact(() => {
       this.metaWriter.write(this.meta);
@@ -376,11 +378,13 @@ export class SqliteJournal implements Journal {
       this.writeAll(packed, before);
       return packed;
     });
+    assert(!this.database.inTransaction, "a write leaves no transaction open");
     if (this.background === undefined) this.noteDurable(after);
     this.end = after;
     this.parts.replication?.wrote(after.sequence);
     this.background?.wrote(after);
     if (after !== before) this.parts.sizes.push(body.length);
+    assert(this.parts.sizes.nextSequence === after.sequence + 1, "each row has its size");
     this.parts.sizes.dropBelow(keepFrom);
     this.afterwards("move the log into the database", () => this.parts.wal.afterCommit());
     this.afterwards("look at the disk", () => this.parts.space.lookNowAndThen());
@@ -445,6 +449,8 @@ export class SqliteJournal implements Journal {
   }
 
   private writeAll({ force, archive, after, body, keepFrom }: Packed, before: LastRow): void {
+    assert(after === before || after.sequence === before.sequence + 1, "rows have no gaps");
+    assert(keepFrom <= after.sequence, "the last row is never dropped");
     if (after !== before) this.attempt("write a row", () => this.insert.run(after.sequence, body));
     if (archive !== undefined) this.attempt("archive outcomes", () => this.archive.change(archive));
     if (keepFrom > this.parts.sizes.firstSequence) this.attempt("drop rows", () => this.dropBelow(keepFrom, before));
@@ -453,6 +459,10 @@ export class SqliteJournal implements Journal {
   }
 
   private run(inside: () => TurnWrite): TurnWrite {
+    assert(
+      this.database.inTransaction && this.state === "open",
+      "a turn's changes run in the journal's own transaction",
+    );
     this.state = "inside";
     try {
       return inside();
@@ -498,6 +508,7 @@ export class SqliteJournal implements Journal {
   }
 
   private dropBelow(sequence: number, before: LastRow): void {
+    assert(sequence >= this.meta.anchor.sequence, "the first row never moves back");
     const chain =
       sequence > before.sequence ? before.chain : readHeader(this.headOf.get(sequence) ?? Buffer.alloc(0)).chain;
     this.drop.run(sequence);

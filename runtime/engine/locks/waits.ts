@@ -3,7 +3,7 @@
  * free. A request is dropped when its transaction ends, and fails when it has waited for too long.
  */
 
-import type { ResourceRequest, TransactionId } from "../../../protocols/index.ts";
+import { assert, type ResourceRequest, type TransactionId } from "../../../protocols/index.ts";
 import { Durations } from "../../base/telemetry/metrics/index.ts";
 import type { WheelTimer, TimerWheel } from "../../base/timers/index.ts";
 import { beganBefore } from "./start-order.ts";
@@ -63,6 +63,7 @@ export class LockWaits {
    * @returns null: it waits. Otherwise too many wait already, and the returned request must be tried without waiting.
    */
   park(pending: PendingRequest, { isBrief, by }: Blocked): PendingRequest | null {
+    assert(!pending.instance.ended, "only a live transaction waits for a lock");
     if (this.parked.length >= MOST) return { ...pending, mayWait: false };
     const { clock, wheel, waitMs, due } = this.options;
     const nowMs = clock.nowMs();

@@ -3,7 +3,7 @@
  * the retention time move to the archive (ports.ts) and are looked up there by id.
  */
 
-import { sequenceEndOf, type NodeId, type OutcomeRow, type TransactionId } from "../../../protocols/index.ts";
+import { assert, sequenceEndOf, type NodeId, type OutcomeRow, type TransactionId } from "../../../protocols/index.ts";
 import { SequenceMap } from "../../base/packing/index.ts";
 import type { ConvoyEntry, ForgottenIds, StoredOutcome } from "../entry.ts";
 import type { Archive } from "../ports.ts";
@@ -117,6 +117,7 @@ export class Outcomes {
 
   /** Before the journal drops its rows below `low`: moves their outcomes to the archive or into the row `next`. */
   pass(low: number, next: number): DroppedOutcomes {
+    assert(low <= next, "outcomes are carried into a row that stays");
     const passed: [TransactionId, StoredOutcome][] = [];
     for (const each of this.kept) {
       if (each[1].sequence >= low) break;

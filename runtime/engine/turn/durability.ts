@@ -6,6 +6,7 @@
  * messages and requests to its database.
  */
 
+import { assert } from "../../../protocols/index.ts";
 import type { LaterJournal } from "../ports.ts";
 
 export class Durability {
@@ -26,6 +27,7 @@ export class Durability {
   }
 
   resume(): void {
+    assert(this.isPaused, "only what was held back is resumed");
     this.isPaused = false;
     for (const { run } of this.waiting.splice(0)) this.after(run);
   }
@@ -37,6 +39,7 @@ export class Durability {
   /** Calls `run` when all rows written so far are durable, at once if they are; never before an earlier `run`. */
   after(run: () => void): void {
     const { journal, waiting } = this;
+    assert(journal === undefined || journal.durableCount <= journal.writtenCount, "only written rows are durable");
     if (this.isPaused) waiting.push({ count: 0, run });
     else if (journal === undefined || (waiting.length === 0 && journal.writtenCount <= journal.durableCount)) run();
     else waiting.push({ count: journal.writtenCount, run });

@@ -3,7 +3,7 @@
  * their machines the database is only slow: no ACK leaves before the row, so no coordinator forgets too early.
  */
 
-import type { TransactionId } from "../../../protocols/index.ts";
+import { assert, type TransactionId } from "../../../protocols/index.ts";
 import type { TimerWheel, WheelTimer } from "../../base/timers/index.ts";
 
 /** The longest wait for a write, in milliseconds: well below a coordinator's wait before it repeats a decision. */
@@ -31,6 +31,7 @@ export class LateOutcomes {
   /** For a turn that writes anyway. */
   take(): readonly TransactionId[] {
     const { waiting, timer } = this;
+    assert(timer === null || waiting.length > 0, "the timer runs only for waiting outcomes");
     if (timer !== null) this.wheel.cancel(timer);
     if (waiting.length > 0) [this.waiting, this.timer] = [[], null];
     return waiting;

@@ -1,6 +1,6 @@
 /** The entries of the journal's next row, and when unforced ones are written. */
 
-import type { LogRecord, Step, TransactionId } from "../../../protocols/index.ts";
+import { assert, type LogRecord, type Step, type TransactionId } from "../../../protocols/index.ts";
 import type { TimerWheel } from "../../base/timers/index.ts";
 import { type WheelTimer } from "../../base/timers/index.ts";
 import type { Peers } from "../cluster/peers.ts";
@@ -41,6 +41,7 @@ export class NextRow {
   }
 
   addRecords(instance: Instance, steps: NonNullable<Step<unknown, LogRecord>["records"]>): void {
+    assert(!instance.ended, "a transaction that has ended gets no record");
     const { id: transaction, protocol } = instance;
     for (const { record, force } of steps) {
       this.entries.push({ kind: "record", transaction, protocol, record });
@@ -61,6 +62,7 @@ export class NextRow {
 
   /** Leaves unforced entries to the next forced write, or to a flush when none comes in time. */
   flushLater(sequence: number): void {
+    assert(!this.force, "a forced record waits for no later write");
     for (const instance of this.touched) if (instance.sequence === 0) instance.sequence = sequence;
     this.touched.length = 0;
     this.flushTimer ??= this.ports.wheel.set(this.ports.flushMs, () => this.flushInTime());

@@ -44,6 +44,7 @@ export class OpenBranches implements Others {
    */
   overtake(transaction: TransactionId, detail: string): void {
     const branch = this.branches.get(transaction) ?? newBranch();
+    assert(branch.phase === "active", "a branch that has voted keeps its work and its locks");
     this.release(transaction);
     this.turns.noteSpent(transaction);
     // The same object, since one of its calls may be running.

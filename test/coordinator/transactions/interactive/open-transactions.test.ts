@@ -158,7 +158,7 @@ test("a caller's share counts each of its open transactions once", () => {
   stage.begin();
   expect(openTransactions.shares.of("ann")).toBe(2);
   openTransactions.end(open, CANCELLED);
-  openTransactions.end(open, CANCELLED);
+  expect(() => openTransactions.end(open, CANCELLED)).toThrow("a transaction ends once");
   expect(openTransactions.shares.of("ann")).toBe(1);
 });
 
