@@ -229,7 +229,10 @@ await test("orders go on after a restore beside acceptors, and without them agai
   const events = async (): Promise<void> => {
     await run(page("pg_restore"));
     await expectProtocol("paxos-commit");
-    await run(`${UPGRADE} --set-json 'acceptors.names=[]'`);
+    assert.match((await attempt(`${UPGRADE} --set-json 'acceptors.names=[]'`)).printed, /Keep most of the acceptors/);
+    await run(page("protocol-default"));
+    await settled();
+    await run(`${KUBECTL} exec deployment/nemcon -- nemcon operator in-doubt; ${page("delete statefulset")}`);
     await expectProtocol("2pc");
   };
   report(context, await ordersDuring(events, "orders", false));

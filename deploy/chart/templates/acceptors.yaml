@@ -1,3 +1,14 @@
+{{- /* Without a majority of its acceptors, a transaction in flight would keep its locks. */}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "nemcon.acceptorSet" .) }}
+{{- $running := (first .spec.template.spec.containers).args }}
+{{- $kept := 0 }}
+{{- range $index, $name := $.Values.acceptors.names }}
+{{- if and (lt $index (len $running)) (eq $name (index $running $index)) }}{{ $kept = add1 $kept }}{{ end }}
+{{- end }}
+{{- if le (mul 2 $kept) (len $running) }}
+{{- fail (printf "Keep most of the acceptors %s in their places, since transactions in flight need them. To remove them, follow Paxos Commit in the chart's README." (join "," $running)) }}
+{{- end }}
+{{- end }}
 {{- if .Values.acceptors.names }}
 {{- $name := include "nemcon.acceptorSet" . }}
 {{- $selector := include "nemcon.acceptorSelector" . }}
