@@ -65,7 +65,7 @@ test.skipIf(!hasManyLoopbacks)(
     await terminal.run(startService("orders"));
     // This application's order needs the sidecar's certificate. test/system/proxy/production.test.ts has real ones.
     const insert = JSON.stringify({ branches: [{ participant: "orders", operations: [{ sql: "SELECT 1" }] }] });
-    await terminal.save(`#!/bin/sh\nexec curl --silent $NEMCON_URL/v1/transactions --json '${insert}'\n`, "bin/rails");
+    await terminal.save(`#!/bin/sh\nexec curl --silent $NEMCON_URL/v1/transactions --json '${insert}'\n`, "bin/serve");
     expect(await terminal.run(page("nemcon sidecar"))).toContain('"committed"');
     await terminal.run(page("ALTER ROLE journal"));
     for (const [name, start] of Object.entries(starts)) {
