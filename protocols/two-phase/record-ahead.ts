@@ -8,6 +8,7 @@ import type { Env, ResourceResult } from "../machine.ts";
 import { undo } from "./cooperation.ts";
 import { recordsOfFound } from "./found-branch.ts";
 import { whileInDoubt, type ParticipantStep, type State } from "./participant-state.ts";
+import type { Presumption } from "./presumption.ts";
 
 export function recordAhead(
   env: Env,
@@ -21,13 +22,21 @@ export function recordAhead(
   };
 }
 
-/** The vote leaves after the record, as every message follows the forced writes of earlier steps. */
-export function onLooked(env: Env, state: State, { failure }: ResourceResult & { kind: "looked" }): ParticipantStep {
+/**
+ * The vote leaves after the record, as every message follows the forced writes of earlier steps. If the NO is lost, the
+ * tombstone may acknowledge an ABORT, and the record must not outlive that.
+ */
+export function onLooked(
+  rules: Presumption,
+  env: Env,
+  state: State,
+  { failure }: ResourceResult & { kind: "looked" },
+): ParticipantStep {
   const { coordinator: to, result } = state;
   if (failure !== null) {
     const { reason, detail } = failure;
     return {
-      ...undo(env, state, reason, detail, false),
+      ...undo(env, state, reason, detail, rules.acknowledged.abort),
       sends: [{ to, body: { kind: "vote", vote: "no", reason, detail } }],
     };
   }

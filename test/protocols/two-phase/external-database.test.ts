@@ -142,5 +142,6 @@ describe("a record that is forced during the look", () => {
   test("does not outlive the acknowledgement of an abort under presumed nothing", () => {
     const machine = machinesOf("2pc-presumed-nothing").participant;
     expect(ahead([abort], machine).closed?.force).toBe(true);
+    expect(ahead([looked({ reason: "NOT_JOINED", detail: "why" })], machine).closed?.force).toBe(true);
   });
 });
