@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel;
 
 use Illuminate\Cache\Events\WritingKey;
@@ -75,7 +77,8 @@ final class ServiceProvider extends BaseServiceProvider
             Mysql::avoidLeftParts($db);
         }
         $db->setTransactionManager($this->app['db.transactions']);
-        $db->beforeExecuting(fn ($sql) => ReadOnlyCall::check($db, $sql));
-        return $db->beforeExecuting(fn ($sql) => Current::$part?->checkConnection($db, $sql));
+        // Before Laravel 10 a statement may be the object of DB::raw.
+        $db->beforeExecuting(fn ($sql) => ReadOnlyCall::check($db, (string) $sql));
+        return $db->beforeExecuting(fn ($sql) => Current::$part?->checkConnection($db, (string) $sql));
     }
 }

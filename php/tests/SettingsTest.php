@@ -31,6 +31,14 @@ final class SettingsTest extends TestCase
         }
     }
 
+    public function testTakesItemsThatAreNoTexts(): void
+    {
+        foreach ([[false, []], [7, ['7']], [[null, 7, new Uri('http://a')], ['7', 'http://a']]] as [$value, $items]) {
+            config(['nemcon.no_probe' => $value]);
+            $this->assertSame($items, Settings::items('no_probe'));
+        }
+    }
+
     public function testFindsTheParticipantOfAnAddress(): void
     {
         config(['nemcon.services' => 'Stock=any,stock:8001=exact,https://pay/=tls,http://pay=plain,[::1]:9=six']);

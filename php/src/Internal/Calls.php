@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -100,7 +102,7 @@ final class Calls
         array $options,
         callable $send,
     ): PromiseInterface {
-        $isKept = fn ($name) => !preg_match('/^(content-.*|transfer-encoding|expect)$/i', $name);
+        $isKept = fn ($name) => !preg_match('/^(content-.*|transfer-encoding|expect)$/i', (string) $name);
         $head = new Request('HEAD', $call->getUri(), array_filter($call->getHeaders(), $isKept, ARRAY_FILTER_USE_KEY));
         $plain = array_diff_key($options, array_flip(self::OPTIONS_OF_RESPONSE));
         return $send($head->withHeader('Nemcon-Ticket', 'probe'), $plain)->then(function ($response) use ($named) {

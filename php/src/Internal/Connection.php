@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use PDO;
@@ -96,6 +98,6 @@ final class Connection extends PDO
     public function __call(string $method, array $arguments): mixed
     {
         $this->driver->checkMethod($method);
-        return $this->driver->statement('', fn () => $this->pdo->$method(...$arguments));
+        return $this->driver->statement('', fn () => Forward::to($this->pdo, $method, $arguments));
     }
 }

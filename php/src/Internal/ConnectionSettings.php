@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -74,7 +76,7 @@ final class ConnectionSettings
 
     private function read(array $names): array
     {
-        $calls = array_map(fn ($name) => "current_setting({$this->pdo->quote($name)}, true)", $names);
+        $calls = array_map(fn ($name) => "current_setting({$this->quote($name)}, true)", $names);
         $values = $names ? $this->pdo->query('SELECT ' . implode(', ', $calls))->fetch(PDO::FETCH_NUM) : [];
         return array_combine($names, $values);
     }
@@ -82,7 +84,13 @@ final class ConnectionSettings
     private function write(array $values): void
     {
         foreach ($values as $name => $value) {
-            $this->pdo->exec("SELECT set_config({$this->pdo->quote($name)}, {$this->pdo->quote($value ?? '')}, false)");
+            $this->pdo->exec("SELECT set_config({$this->quote($name)}, {$this->quote($value)}, false)");
         }
+    }
+
+    /** A name that looks like a number is an integer as an array's key. */
+    private function quote(string|int|null $text): string
+    {
+        return $this->pdo->quote((string) $text);
     }
 }

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -48,16 +50,17 @@ final class Effects
         return collect($this->effects)->contains(fn (Effect $effect) => !$effect->work && $effect->isUndone);
     }
 
-    /** @param Closure(): string $awaitDecision is called only if there is work */
+    /** @param Closure(): PartState $awaitDecision is called only if there is work */
     public function run(Closure $awaitDecision, ?string $transaction): void
     {
         foreach (array_filter(array_splice($this->effects, 0), fn (Effect $effect) => $effect->work) as $effect) {
             $decision = $awaitDecision();
-            if (!in_array($decision, ['committed', 'aborted'])) {
-                Log::error("The transaction is $decision, so the work after its decision does not run.", $transaction);
+            if ($decision !== PartState::Committed && $decision !== PartState::Aborted) {
+                $text = "The transaction is $decision->value, so the work after its decision does not run.";
+                Log::error($text, $transaction);
                 return;
             }
-            if ($effect->needsCommit === ($decision === 'committed' && !$effect->isUndone)) {
+            if ($effect->needsCommit === ($decision === PartState::Committed && !$effect->isUndone)) {
                 rescue(fn () => Nemcon::outside($effect->work));
             }
         }

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Illuminate\Database\DetectsLostConnections;
@@ -26,7 +28,8 @@ final class Errors
 
     public static function isOutage(Throwable $error): bool
     {
-        return preg_match('/^(08|57P0)/', $error->errorInfo[0] ?? '') || (new self())->causedByLostConnection($error);
+        $state = (string) ($error->errorInfo[0] ?? '');
+        return preg_match('/^(08|57P0)/', $state) || (new self())->causedByLostConnection($error);
     }
 
     public static function toFailure(Throwable $error): Failure

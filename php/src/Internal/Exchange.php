@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Illuminate\Http\Request;
@@ -27,7 +29,7 @@ final class Exchange
     {
         $line = "{$this->request->getRealMethod()} {$this->request->getBaseUrl()}{$this->request->getPathInfo()}";
         $printable = preg_replace_callback('/[^ -~]/', fn ($found) => rawurlencode($found[0]), $line);
-        $traceparent = $this->request->header('traceparent', '');
+        $traceparent = (string) $this->request->header('traceparent');
         return [
             'Nemcon-Request: ' . substr($printable, 0, self::MOST_CHARACTERS),
             ...(preg_match(self::TRACEPARENT, $traceparent) ? ["traceparent: $traceparent"] : []),

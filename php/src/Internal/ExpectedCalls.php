@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -45,7 +47,7 @@ final class ExpectedCalls
         self::$known[$this->file] = $targets;
         // A rename also replaces the file of another user, and no reader sees half of it.
         $draft = "$this->file." . bin2hex(random_bytes(8));
-        (@file_put_contents($draft, json_encode($targets)) && @rename($draft, $this->file)) || @unlink($draft);
+        (@file_put_contents($draft, (string) json_encode($targets)) && @rename($draft, $this->file)) || @unlink($draft);
     }
 
     /** A file that can't be replaced would go on naming a service that the work has stopped calling. */

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -73,7 +75,7 @@ final class Middleware
         if (Nemcon::$context === 'none') {
             Nemcon::$context = 'unproxied';
         }
-        $callPorts = array_map(intval(...), explode(',', $request->header('Nemcon-Call-Ports', '')));
+        $callPorts = array_map(intval(...), explode(',', (string) $request->header('Nemcon-Call-Ports')));
         $run = new Run(['ticket' => $ticket, 'call' => $request->header('Nemcon-Call', '')]);
         $part = Current::$part = new Part(app('db')->connection(), $ticket, Nemcon::$context, $callPorts, $run);
         HeldQueue::install();

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use ArrayObject;
@@ -82,7 +84,7 @@ final class ModelWatch
 
             public function __call(string $method, array $arguments): mixed
             {
-                return $this->usual->$method(...$arguments);
+                return Forward::to($this->usual, $method, $arguments);
             }
         };
     }

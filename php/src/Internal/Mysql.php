@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -94,9 +96,10 @@ final class Mysql extends Driver
         }
         [
             $state, $first, $this->last, $this->abandon, $this->outcomeQuery, $unsafe,
-            $this->level, $modes, $autocommit, $this->connectionId,
+            $this->level, $modes, $autocommit, $connectionId,
         ] = $this->readTicket()
             ?? throw new Failure('TICKET_REFUSED This ticket is unknown, over, or not for this database.');
+        $this->connectionId = (int) $connectionId;
         $state === 'unused' || throw new Failure('TICKET_REFUSED This ticket has been used.');
         $autocommit || $this->part->refuse('The connection needs autocommit.');
         $this->modes = explode(',', $modes ?? '');

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Nemcon\Laravel\Internal\Sql\Assignments;
@@ -170,7 +172,7 @@ final class MysqlSql extends Sql
 
     public function setOperator(): ?string
     {
-        return strtoupper(current(array_intersect(Block::SET_OPERATORS, $this->words))) ?: null;
+        return strtoupper((string) current(array_intersect(Block::SET_OPERATORS, $this->words))) ?: null;
     }
 
     /** The text with a locking clause for each query block that has none, since a clause reaches only its own block. */

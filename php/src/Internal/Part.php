@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -24,8 +26,7 @@ final class Part
 
     private ?Driver $driver = null;
     private ?Failure $failure = null;
-    /** `open`, then `prepared` or `aborted`, and at last what the sidecar has said. */
-    private string $state = 'open';
+    private PartState $state = PartState::Open;
     private Effects $effects;
     private StaticProperties $statics;
     private ?ConnectionSettings $settings = null;
@@ -90,7 +91,7 @@ final class Part
             if ($this->isRollbackOnly || !$this->prepare($response)) {
                 $response->headers->set('Nemcon-Rollback', 'always');
             } else {
-                $this->state = 'prepared';
+                $this->state = PartState::Prepared;
                 if ($this->hidesFailure && $response->getStatusCode() < 400) {
                     $response->headers->set('Nemcon-Rollback', 'after-call');
                 }
@@ -98,8 +99,8 @@ final class Part
             $this->hasFailed = false;
             return $response;
         } finally {
-            if ($this->state === 'open') {
-                $this->state = 'aborted';
+            if ($this->state === PartState::Open) {
+                $this->state = PartState::Aborted;
                 $this->driver?->abandon($this->failure?->getMessage() ?? 'OPERATION_FAILED The request has failed.');
             }
         }
@@ -123,7 +124,7 @@ final class Part
     }
 
     /** Takes the outcome of the transaction that the work has begun. */
-    public function settle(string $outcome): void
+    public function settle(PartState $outcome): void
     {
         [$this->state, $this->isAnswered] = [$outcome, true];
         $this->runDeferred();
@@ -157,7 +158,7 @@ final class Part
 
     public function isOpen(): bool
     {
-        return $this->state === 'open';
+        return $this->state === PartState::Open;
     }
 
     /**
@@ -169,7 +170,7 @@ final class Part
      */
     public function onAnswer(Closure $listener, bool $isFirst = false): bool
     {
-        if ($this->state !== 'open' || $this->context === 'unproxied') {
+        if ($this->state !== PartState::Open || $this->context === 'unproxied') {
             return false;
         }
         $this->answer ??= PendingWork::open($this->context) ?? false;
@@ -228,12 +229,12 @@ final class Part
         if ($store instanceof Repository && $store->getStore() instanceof DatabaseStore) {
             $store = $store->getStore()->getConnection();
         }
-        return $this->state === 'open' && $this->ticket !== null && $store === $this->db;
+        return $this->state === PartState::Open && $this->ticket !== null && $store === $this->db;
     }
 
     public function setRollbackOnly(): void
     {
-        if ($this->state !== 'open' && $this->state !== 'aborted') {
+        if ($this->state !== PartState::Open && $this->state !== PartState::Aborted) {
             throw new Failure('INVALID_REQUEST Nemcon::setRollbackOnly() was called after the response.');
         }
         $this->isRollbackOnly = true;
@@ -252,7 +253,7 @@ final class Part
     /** Gives a call to a named service its ticket. Returns null if it follows a commit, and so goes alone. */
     public function enterCall(array $target, array $description): ?NamedCall
     {
-        if ($this->isAnswered && $this->decision() === 'committed') {
+        if ($this->isAnswered && $this->decision() === PartState::Committed) {
             return null;
         }
         $this->checkOpen();
@@ -272,7 +273,7 @@ final class Part
 
     public function noteFailedCall(string $failure): void
     {
-        if ($this->state === 'open') {
+        if ($this->state === PartState::Open) {
             $this->failure ??= new Failure($failure);
         }
     }
@@ -297,12 +298,13 @@ final class Part
 
     public function checkConnection(Database $db, string $sql): void
     {
-        if ($this->state === 'prepared' && !$this->isAnswered && !headers_sent()) {
+        if ($this->state === PartState::Prepared && !$this->isAnswered && !headers_sent()) {
             throw new Failure("SQL between nemcon's middleware and the response can't join the transaction.");
-        } elseif ($this->state !== 'open') {
+        } elseif ($this->state !== PartState::Open) {
             // Terminable middleware, `defer` and `dispatchAfterResponse` write only after a commit.
-            if (Sql::of($db, $sql)->mayWrite() || $this->state === 'prepared') {
-                $this->decision() === 'committed' || throw new Failure("The request's transaction has aborted.");
+            if (Sql::of($db, $sql)->mayWrite() || $this->state === PartState::Prepared) {
+                $this->decision() === PartState::Committed
+                    || throw new Failure("The request's transaction has aborted.");
             }
         } elseif ($this->ticket === null && !$this->isIndependent($db)) {
             $this->refuse('This transaction has begun without a database, so a statement would commit alone.');
@@ -318,7 +320,7 @@ final class Part
 
     public function checkOpen(): void
     {
-        if ($this->failure || $this->state !== 'open') {
+        if ($this->failure || $this->state !== PartState::Open) {
             throw $this->failure ?? new Failure("INVALID_REQUEST The request's PDO was used after its response.");
         }
     }
@@ -416,9 +418,9 @@ final class Part
         }
     }
 
-    private function decision(): string
+    private function decision(): PartState
     {
-        if ($this->state === 'prepared') {
+        if ($this->state === PartState::Prepared) {
             $this->state = Nemcon::outside(fn () => Sidecar::awaitDecision(strstr($this->ticket, '~', true)));
         }
         return $this->state;

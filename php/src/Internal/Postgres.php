@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -58,7 +60,8 @@ final class Postgres extends Driver
             "SELECT nemcon.join_checked(?), current_setting('transaction_isolation'), pg_backend_pid(), txid_current()"
         );
         $join->execute([$this->ticket]);
-        [$this->last, $level, $this->backend, $this->number] = $join->fetch(PDO::FETCH_NUM);
+        [$this->last, $level, $backend, $number] = $join->fetch(PDO::FETCH_NUM);
+        [$this->backend, $this->number] = [(int) $backend, (int) $number];
         $this->watchesSnapshot = !str_starts_with($level, 'read ') && !config('nemcon.one_snapshot');
     }
 
@@ -133,7 +136,7 @@ final class Postgres extends Driver
             }
             // Laravel 13 takes a write in a read-only transaction for a failover, but a standby refuses the join.
             $isOutage = $error->getCode() !== '25006' && Errors::isOutage($error);
-            $isFatal = $isOutage || preg_match('/^(40...|25001|2D000)$/', $error->getCode());
+            $isFatal = $isOutage || preg_match('/^(40...|25001|2D000)$/', (string) $error->getCode());
             throw $isFatal ? $this->part->fail($error) : $error;
         } finally {
             $this->hasRead = $this->hasRead || $sql->reads();

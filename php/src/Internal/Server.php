@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Nemcon\Laravel\Failure;
@@ -70,7 +72,7 @@ final class Server
         if (preg_match('/^\S+ 200/', $head)) {
             return $answer;
         }
-        $failure = new Failure("{$answer['reason']} {$answer['detail']}", $answer['retryable'] ?? false);
+        $failure = new Failure("{$answer['reason']} {$answer['detail']}", !empty($answer['retryable']));
         self::$turn += (int) $failure->isRetryable;
         throw $failure;
     }

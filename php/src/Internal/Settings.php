@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Nemcon\Laravel\Failure;
@@ -22,9 +24,9 @@ final class Settings
     public static function items(string $name): array
     {
         $value = self::value($name) ?? [];
-        $items = is_array($value) ? $value : explode(',', $value);
-        $entries = array_map(fn ($key, $item) => is_int($key) ? trim($item) : "$key=$item", array_keys($items), $items);
-        return array_values(array_filter($entries, strlen(...)));
+        $items = is_array($value) ? $value : explode(',', (string) $value);
+        $entryOf = fn ($key, $item) => is_int($key) ? trim((string) $item) : "$key=$item";
+        return array_values(array_filter(array_map($entryOf, array_keys($items), $items), strlen(...)));
     }
 
     /** @return array<string, string> the participants by `HOST:PORT`, or by `HOST:` for any port */

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Nemcon\Laravel\Failure;
@@ -28,14 +30,14 @@ final class Sidecar
     }
 
     /** Outlasts any outage, as the transaction does. */
-    public static function awaitDecision(string $transaction): string
+    public static function awaitDecision(string $transaction): PartState
     {
         new Server(); // A missing address is no outage.
         for ($attempt = 1;; $attempt++) {
             try {
                 $state = self::ask("/v1/transactions/$transaction")['state'];
                 if (in_array($state, ['committed', 'aborting', 'aborted', 'heuristic', 'forgotten'])) {
-                    return $state === 'aborting' ? 'aborted' : $state;
+                    return $state === 'aborting' ? PartState::Aborted : PartState::from($state);
                 }
                 usleep(min(5_000 * $attempt, 250_000));
             } catch (Throwable $error) {

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -31,7 +33,7 @@ final class Sqlite extends Driver
 
     public function prepare(): void
     {
-        $rows = $this->query($this->query(...$this->script['last']));
+        $rows = (string) $this->query((string) $this->query(...$this->script['last']));
         $this->rollBack();
         Sidecar::ask($this->script['close'], $this->ticket, $rows);
     }
@@ -41,7 +43,7 @@ final class Sqlite extends Driver
     {
         parent::abandon($why);
         if ($this->script && !$this->part->calls->isOwn()) {
-            $body = json_encode(['failed' => $why]);
+            $body = json_encode(['failed' => $why], JSON_INVALID_UTF8_SUBSTITUTE);
             rescue(fn () => Sidecar::ask('/v1/transactions/leave', $this->ticket, $body));
         }
     }

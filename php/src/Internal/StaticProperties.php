@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -41,7 +43,7 @@ final class StaticProperties
 
     private static function read(): array
     {
-        $root = realpath(base_path());
+        $root = (string) realpath(base_path());
         foreach (array_diff_key(array_flip(get_declared_classes()), self::$seenClasses) as $name => $_) {
             self::$seenClasses[$name] = true;
             $class = new ReflectionClass($name);

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -106,10 +108,10 @@ final class Transaction
         $dropJobs = self::noteJobsAfterResponse();
         $ending = Log::during($run->transaction, fn () => $this->workIn($part));
         $answer = $this->end($part, $ending) + ['transaction' => $opened['transaction']];
-        $outcome = isset($answer['isRepeat']) ? 'aborted' : $answer['outcome'];
-        $outcome === 'committed' || $dropJobs();
-        $part->settle($outcome);
-        $outcome === 'aborted' && $this->models->undo();
+        $outcome = PartState::tryFrom(isset($answer['isRepeat']) ? 'aborted' : $answer['outcome']);
+        $outcome === PartState::Committed || $dropJobs();
+        $part->settle($outcome ?? PartState::Unknown);
+        $outcome === PartState::Aborted && $this->models->undo();
         $expected->write($run->targets());
         return $answer;
     }
@@ -207,7 +209,7 @@ final class Transaction
         [$id, $isRetryable] = [$answer['transaction'], $answer['retryable'] ?? false];
         $ask = "The transaction may have committed: ask by nemcon tx show $id";
         return match ($answer['outcome']) {
-            'committed' => isset($answer['isRepeat']) ? json_decode($answer['value'], true) : $this->result,
+            'committed' => isset($answer['isRepeat']) ? json_decode((string) $answer['value'], true) : $this->result,
             'aborted' => throw $this->thrown && ($answer['isOwn'] ?? false)
                 ? $this->thrown
                 : new Failure("{$answer['reason']} {$answer['detail']}", $isRetryable, $this->thrown, $id),

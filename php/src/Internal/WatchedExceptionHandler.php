@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal;
 
 use Closure;
@@ -56,6 +58,6 @@ final class WatchedExceptionHandler implements ExceptionHandler
 
     public function __call(string $method, array $arguments): mixed
     {
-        return $this->handler->$method(...$arguments);
+        return Forward::to($this->handler, $method, $arguments);
     }
 }

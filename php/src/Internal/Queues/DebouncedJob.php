@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal\Queues;
 
 use Closure;
@@ -32,8 +34,8 @@ final class DebouncedJob implements JobLock
 
     public static function noteReplaced(WritingKey $event): void
     {
-        $isToken = Current::$part && str_starts_with($event->key, 'laravel_debounced_job:') && is_string($event->value);
-        if ($isToken && config("cache.stores.$event->storeName")) {
+        $isToken = Current::$part && str_starts_with((string) $event->key, 'laravel_debounced_job:');
+        if ($isToken && is_string($event->value) && config("cache.stores.$event->storeName")) {
             self::$replaced = [$event->value => [cache()->store($event->storeName)->get($event->key), $event->seconds]];
         }
     }

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal\Queues;
 
 use Closure;
@@ -15,6 +17,7 @@ use Illuminate\Queue\RedisQueue;
 use Illuminate\Queue\SqsQueue;
 use Illuminate\Queue\SyncQueue;
 use Nemcon\Laravel\Internal\Current;
+use Nemcon\Laravel\Internal\Forward;
 use Nemcon\Laravel\Nemcon;
 use Throwable;
 
@@ -40,7 +43,7 @@ final class HeldQueue extends Queue implements QueueContract
     /** @return Closure puts the real queues back, as a worker needs them */
     public static function install(): Closure
     {
-        $standIn = fn ($name, $own) => $own instanceof self ? $own : new self($name, $own);
+        $standIn = fn ($name, $own) => $own instanceof self ? $own : new self((string) $name, $own);
         return (function () use ($standIn) {
             $usual = $this->connections;
             foreach (array_keys(config('queue.connections', [])) as $name) {
@@ -114,7 +117,7 @@ final class HeldQueue extends Queue implements QueueContract
 
     public function __call(string $method, array $arguments): mixed
     {
-        return $this->queue()->$method(...$arguments);
+        return Forward::to($this->queue(), $method, $arguments);
     }
 
     /** Under Octane this object outlives each request's container. */
@@ -188,7 +191,7 @@ final class HeldQueue extends Queue implements QueueContract
                 try {
                     return $send();
                 } catch (Throwable $error) {
-                    event(new QueueFailedOver($name, $job, $error));
+                    event(new QueueFailedOver((string) $name, $job, $error));
                     $name === array_key_last($sends) && throw $error;
                 }
             }

@@ -1,5 +1,7 @@
 <?php
 
+declare(strict_types=1);
+
 namespace Nemcon\Laravel\Internal\Sessions;
 
 use Illuminate\Cache\DatabaseLock;
@@ -10,6 +12,7 @@ use Illuminate\Session\ExistenceAwareInterface;
 use Illuminate\Session\Middleware\StartSession;
 use Illuminate\Session\Store;
 use Nemcon\Laravel\Internal\Current;
+use Nemcon\Laravel\Internal\Forward;
 use Nemcon\Laravel\Internal\Part;
 use SessionHandlerInterface;
 use Symfony\Component\HttpFoundation\Response;
@@ -71,9 +74,9 @@ final class SessionHandler implements SessionHandlerInterface, ExistenceAwareInt
         }
     }
 
-    public function read(string $id): string|false
+    public function read(string $id): string
     {
-        return (array_key_exists($id, $this->changes) ? $this->changes[$id] : $this->handler->read($id)) ?? '';
+        return (string) (array_key_exists($id, $this->changes) ? $this->changes[$id] : $this->handler->read($id));
     }
 
     public function write(string $id, string $data): bool
@@ -111,7 +114,7 @@ final class SessionHandler implements SessionHandlerInterface, ExistenceAwareInt
 
     public function __call(string $method, array $arguments): mixed
     {
-        return $this->handler->$method(...$arguments);
+        return Forward::to($this->handler, $method, $arguments);
     }
 
     /** The session's next request must not read it before it is saved. */
@@ -171,7 +174,7 @@ final class SessionHandler implements SessionHandlerInterface, ExistenceAwareInt
         foreach ($changes as $id => $data) {
             // The abort may have undone the row that the store remembers.
             $this->setExists(false);
-            $data === null ? $this->handler->destroy($id) : $this->handler->write($id, $data);
+            $data === null ? $this->handler->destroy((string) $id) : $this->handler->write((string) $id, $data);
         }
     }
 }

@@ -153,7 +153,7 @@ const FILES = {
   ]];`,
   // The replica is the same server, so that a plain request has its own writes there.
   "config/database.php": `<?php return ['connections' => ['own' => ['read' => ['sticky' => false], 'write' => ['sticky' => false],
-    'options' => [PDO::ATTR_EMULATE_PREPARES => (bool) getenv('POOLED')]],
+    'options' => [PDO::ATTR_EMULATE_PREPARES => (bool) getenv('POOLED'), PDO::ATTR_STRINGIFY_FETCHES => (bool) getenv('POOLED')]],
     'second' => ['options' => [PDO::ATTR_PERSISTENT => false]]]];`,
 };
 const SCHEMA = [
@@ -463,6 +463,12 @@ const REPORTS: readonly Report[] = [
     value: "caught",
     refusal: /failed with 23505/,
   },
+  {
+    name: "values that PHP coerces: an object as a statement, and numbers as a cache's key and a setting's name",
+    code: String.raw`Cache::store('file')->put(7, 'a');
+      return DB::statement(Illuminate\Support\Str::of('RESET lock_timeout /* set 5 */'));`,
+    value: true,
+  },
 ];
 
 const OF_OCTANE: readonly Report[] = [
@@ -501,9 +507,12 @@ describe.skipIf(isFrameworkMissing("laravel") || isMissing("postgres"))("Laravel
     ]);
   });
 
-  describe.skipIf(isPgbouncerMissing)("behind PgBouncer in transaction mode, with emulated prepares", () => {
-    const route = async (url: string, atEnd: (close: () => Promise<void>) => void) =>
-      (await pgbouncer(url, { pool_mode: "transaction" }, atEnd)).url;
-    testReports("laravel", { name: "pooled", files: FILES, route, env: { POOLED: "1" } }, [SAVE]);
-  });
+  describe.skipIf(isPgbouncerMissing)(
+    "behind PgBouncer in transaction mode, with emulated prepares and numbers as texts",
+    () => {
+      const route = async (url: string, atEnd: (close: () => Promise<void>) => void) =>
+        (await pgbouncer(url, { pool_mode: "transaction" }, atEnd)).url;
+      testReports("laravel", { name: "pooled", files: FILES, route, env: { POOLED: "1" } }, [SAVE]);
+    },
+  );
 });
