@@ -16,13 +16,6 @@ final class Nemcon
 {
     public const VERSION = '0.25.0';
 
-    /**
-     * The value for the header Nemcon-Context, which the facade Http sends by itself. Only read it:
-     *
-     *     $guzzle->post($url, ['headers' => ['Nemcon-Context' => Nemcon::$context]]);
-     */
-    public static string $context = 'none';
-
     private function __construct()
     {
     }
@@ -63,6 +56,16 @@ final class Nemcon
     public static function transactionId(): ?string
     {
         return Current::$part?->isOpen() ? Current::$part->calls->transaction : null;
+    }
+
+    /**
+     * The value for the header Nemcon-Context, which the facade Http sends by itself.
+     *
+     *     $guzzle->post($url, ['headers' => ['Nemcon-Context' => Nemcon::context()]]);
+     */
+    public static function context(): string
+    {
+        return Current::$context;
     }
 
     /**
@@ -111,12 +114,13 @@ final class Nemcon
      */
     public static function outside(callable $work): mixed
     {
-        [$part, $enclosing, $context] = [Current::$part, Current::$enclosing, self::$context];
-        [Current::$part, Current::$enclosing, self::$context] = [null, $part?->isOpen() ? $part : $enclosing, 'none'];
+        [$part, $enclosing, $context] = [Current::$part, Current::$enclosing, Current::$context];
+        [Current::$part, Current::$context] = [null, 'none'];
+        Current::$enclosing = $part?->isOpen() ? $part : $enclosing;
         try {
             return $work();
         } finally {
-            [Current::$part, Current::$enclosing, self::$context] = [$part, $enclosing, $context];
+            [Current::$part, Current::$enclosing, Current::$context] = [$part, $enclosing, $context];
         }
     }
 }

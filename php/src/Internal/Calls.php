@@ -12,7 +12,6 @@ use GuzzleHttp\Psr7\Request;
 use GuzzleHttp\Psr7\Uri;
 use GuzzleHttp\Psr7\UriResolver;
 use Nemcon\Laravel\Failure;
-use Nemcon\Laravel\Nemcon;
 use Psr\Http\Message\RequestInterface;
 use Psr\Http\Message\ResponseInterface;
 use Psr\Http\Message\UriInterface;
@@ -134,11 +133,11 @@ final class Calls
             self::noteForeignCall(Current::$part, $call);
         }
         $isToService = in_array($call->getUri()->getHost(), self::LOOPBACK);
-        $joins = !in_array(Nemcon::$context, ['none', 'unproxied']);
+        $joins = !in_array(Current::$context, ['none', 'unproxied']);
         if ($isToService && $joins && !in_array($call->getMethod(), ['GET', 'HEAD'])) {
             Current::$part?->noteCall();
         }
-        return $call->withHeader('Nemcon-Context', Nemcon::$context);
+        return $call->withHeader('Nemcon-Context', Current::$context);
     }
 
     /** The text leaves out the path, which may hold a secret. */

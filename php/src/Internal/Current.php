@@ -17,6 +17,9 @@ final class Current
     /** Within `Nemcon::outside`: the part that has the default connection, until its response. */
     public static ?Part $enclosing = null;
 
+    /** The value of the header Nemcon-Context for the running code's calls. */
+    public static string $context = 'none';
+
     /** Null unless the process serves an HTTP request. */
     public static ?Exchange $exchange = null;
 }

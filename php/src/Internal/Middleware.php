@@ -26,10 +26,10 @@ final class Middleware
     public function handle(Request $request, Closure $next): Response
     {
         [Current::$part, Current::$exchange] = [null, new Exchange($request)];
-        Nemcon::$context = $request->header('Nemcon-Context') ?: 'none';
+        Current::$context = $request->header('Nemcon-Context') ?: 'none';
         $ticket = $request->header('Nemcon-Ticket');
         if ($ticket === null) {
-            $isOfTransaction = preg_match('/^([0-9a-f]{32}|unproxied|readonly)$/D', Nemcon::$context);
+            $isOfTransaction = preg_match('/^([0-9a-f]{32}|unproxied|readonly)$/D', Current::$context);
             return $isOfTransaction ? $this->serveReadOnly($request, $next) : $next($request);
         }
         $response = Log::during(Run::transactionIn($ticket), fn () => $this->join($request, $next, $ticket));
@@ -72,12 +72,12 @@ final class Middleware
             return $this->failed(400, 'TICKET_REFUSED This is no ticket.');
         }
         // The request has not passed its proxy. With the context `none`, its calls would commit alone.
-        if (Nemcon::$context === 'none') {
-            Nemcon::$context = 'unproxied';
+        if (Current::$context === 'none') {
+            Current::$context = 'unproxied';
         }
         $callPorts = array_map(intval(...), explode(',', (string) $request->header('Nemcon-Call-Ports')));
         $run = new Run(['ticket' => $ticket, 'call' => $request->header('Nemcon-Call', '')]);
-        $part = Current::$part = new Part(app('db')->connection(), $ticket, Nemcon::$context, $callPorts, $run);
+        $part = Current::$part = new Part(app('db')->connection(), $ticket, Current::$context, $callPorts, $run);
         HeldQueue::install();
         try {
             $response = $part->run(fn () => WatchedExceptionHandler::watch($part, fn () => $next($request)));
@@ -116,8 +116,8 @@ final class Middleware
     /** A call with the context of a transaction gets its ticket from the caller's proxy, or may only read. */
     private function serveReadOnly(Request $request, Closure $next): Response
     {
-        [Nemcon::$context, ReadOnlyCall::$hasRefusedWrite] = [ReadOnlyCall::CONTEXT, false];
-        app()->terminating(fn () => Nemcon::$context = 'none');
+        [Current::$context, ReadOnlyCall::$hasRefusedWrite] = [ReadOnlyCall::CONTEXT, false];
+        app()->terminating(fn () => Current::$context = 'none');
         $response = in_array($request->getRealMethod(), self::SAFE_METHODS, true) ? $next($request) : null;
         return $response && !ReadOnlyCall::$hasRefusedWrite ? $response : $this->failed(500, ReadOnlyCall::REFUSAL);
     }
@@ -130,7 +130,7 @@ final class Middleware
         // Earlier callbacks of this kind may add jobs and mail.
         app()->terminating(function () use ($pending) {
             $this->terminate();
-            [Current::$part, Nemcon::$context] = [null, 'none'];
+            [Current::$part, Current::$context] = [null, 'none'];
             $pending?->close();
         });
     }

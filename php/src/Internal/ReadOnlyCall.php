@@ -6,7 +6,6 @@ namespace Nemcon\Laravel\Internal;
 
 use Illuminate\Database\Connection as Database;
 use Nemcon\Laravel\Failure;
-use Nemcon\Laravel\Nemcon;
 
 /**
  * Refuses the writes of a call that has come from within a transaction without a ticket.
@@ -26,7 +25,7 @@ final class ReadOnlyCall
     public static function check(Database $db, string $text): void
     {
         $independent = fn () => config('nemcon.independent_connections', ['cache']);
-        if (Nemcon::$context !== self::CONTEXT || in_array($db->getName(), $independent())) {
+        if (Current::$context !== self::CONTEXT || in_array($db->getName(), $independent())) {
             return;
         }
         $sql = Sql::of($db, $text);

@@ -11,7 +11,6 @@ use Illuminate\Database\Eloquent\Model;
 use Illuminate\Foundation\Bus\PendingDispatch;
 use Nemcon\Laravel\Failure;
 use Nemcon\Laravel\Internal\Queues\HeldQueue;
-use Nemcon\Laravel\Nemcon;
 use ReflectionFunction;
 use Symfony\Component\HttpFoundation\Response;
 use Throwable;
@@ -76,7 +75,7 @@ final class Transaction
 
     private function checkSurroundings(bool $hasDatabase): void
     {
-        if (Current::$part || Nemcon::$context === ReadOnlyCall::CONTEXT) {
+        if (Current::$part || Current::$context === ReadOnlyCall::CONTEXT) {
             throw new Failure(
                 'INVALID_REQUEST This code works for a transaction that it has not joined, so a new one would commit '
                 . 'alone. If it may, begin it in Nemcon::outside.'
@@ -149,8 +148,8 @@ final class Transaction
     /** @return array the fields that say how the work has ended */
     private function workIn(Part $part): array
     {
-        $outer = [Current::$part, Current::$enclosing, Nemcon::$context];
-        [Current::$part, Current::$enclosing, Nemcon::$context] = [$part, null, 'unproxied'];
+        $outer = [Current::$part, Current::$enclosing, Current::$context];
+        [Current::$part, Current::$enclosing, Current::$context] = [$part, null, 'unproxied'];
         $restoreQueues = HeldQueue::install();
         try {
             $value = null;
@@ -165,7 +164,7 @@ final class Transaction
             return ['threw' => get_debug_type($thrown)];
         } finally {
             $restoreQueues();
-            [Current::$part, Current::$enclosing, Nemcon::$context] = $outer;
+            [Current::$part, Current::$enclosing, Current::$context] = $outer;
         }
     }
 

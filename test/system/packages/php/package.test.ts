@@ -53,6 +53,14 @@ describe.skipIf(isFrameworkMissing("laravel"))("the package for Laravel", () => 
     }
   });
 
+  test("names the context for other clients, which is none outside a transaction", async () => {
+    const application = await startApplication("laravel", site().file, site().url);
+    onTestFinished(async () => void (await application.close()));
+    const step = String.raw`EVAL return Nemcon\Laravel\Nemcon::context();`;
+    const { body } = await sendJoined(site(), application, [step, `OUTSIDE ${step}`]);
+    expect(JSON.parse(body).answers).toEqual([{ value: "unproxied" }, { value: "none" }]);
+  });
+
   test("runs the README's route, and writes to a database that the setting names", async () => {
     const take = pageOf("php/README.md#calls#settings");
     take("vendor:publish"); // The test above runs it.
