@@ -20,23 +20,30 @@ final class Failure extends RuntimeException
 
     /** @param bool $isRetryable whether the same work may succeed later */
     public function __construct(
-        string $message,
+        private readonly string $reason,
+        private readonly string $detail = '',
         public readonly bool $isRetryable = false,
         ?Throwable $cause = null,
         ?string $transactionId = null,
     ) {
-        parent::__construct($message, 0, $cause);
+        parent::__construct($detail === '' ? $reason : "$reason $detail", 0, $cause);
         $this->transactionId = $transactionId ?? Current::$part?->calls->transaction;
+    }
+
+    /** @internal */
+    public static function fromHeader(string $value): self
+    {
+        return new self(...explode(' ', $value, 2));
     }
 
     /** One of nemcon's stable reasons. */
     public function reason(): string
     {
-        return explode(' ', $this->getMessage())[0];
+        return $this->reason;
     }
 
     public function detail(): string
     {
-        return explode(' ', $this->getMessage(), 2)[1] ?? '';
+        return $this->detail;
     }
 }

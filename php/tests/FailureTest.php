@@ -12,11 +12,21 @@ final class FailureTest extends TestCase
 {
     public function testHasAReasonAndADetail(): void
     {
-        $failure = new Failure('CONFLICT A row is held.');
+        $failure = new Failure('CONFLICT', 'A row is held.');
+        $this->assertSame('CONFLICT A row is held.', $failure->getMessage());
         $this->assertSame(['CONFLICT', 'A row is held.'], [$failure->reason(), $failure->detail()]);
         $this->assertFalse($failure->isRetryable);
         $this->assertSame(['TIMEOUT', ''], [(new Failure('TIMEOUT'))->reason(), (new Failure('TIMEOUT'))->detail()]);
         $this->assertSame($failure, Errors::toFailure($failure));
+    }
+
+    public function testPassesAHeaderOnAsItHasCome(): void
+    {
+        $headers = ['CONFLICT A row is held.' => ['CONFLICT', 'A row is held.'], 'TIMEOUT' => ['TIMEOUT', '']];
+        foreach ($headers as $header => $fields) {
+            $failure = Failure::fromHeader($header);
+            $this->assertSame([$header, ...$fields], [$failure->getMessage(), $failure->reason(), $failure->detail()]);
+        }
     }
 
     public function testTakesTheReasonFromTheStateOfAnError(): void

@@ -11,11 +11,19 @@ end
 # Failures, and the reasons that other errors get.
 class FailureTest < NemconTest
   def test_a_failure_has_a_reason_and_a_detail
-    failure = Failure.new("CONFLICT A row is held.")
+    failure = Failure.new("CONFLICT", "A row is held.")
+    assert_equal "CONFLICT A row is held.", failure.message
     assert_equal ["CONFLICT", "A row is held.", false], [failure.reason, failure.detail, failure.retryable?]
     assert_equal ["TIMEOUT", ""], [Failure.new("TIMEOUT").reason, Failure.new("TIMEOUT").detail]
-    assert_equal "a\uFFFD", Failure.new("CONFLICT a\xff").detail
+    assert_equal "a\uFFFD", Failure.from_header("CONFLICT a\xff").detail
     assert_same failure, Errors.to_failure(failure)
+  end
+
+  def test_a_header_is_passed_on_as_it_has_come
+    { "CONFLICT A row is held." => ["CONFLICT", "A row is held."], "TIMEOUT" => ["TIMEOUT", ""] }.each do |text, fields|
+      failure = Failure.from_header(text)
+      assert_equal [text, *fields], [failure.message, failure.reason, failure.detail]
+    end
   end
 
   def test_an_error_of_a_driver_has_its_reason_also_within_one_of_active_record

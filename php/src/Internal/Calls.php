@@ -108,7 +108,8 @@ final class Calls
             $status = $response->getStatusCode();
             $named->report['probe'] = Run::answer($status, $response->getHeaderLine(...));
             str_starts_with($response->getHeaderLine('Nemcon-Failure'), 'TICKET_REFUSED') || throw new Failure(
-                "NOT_JOINED The call was not sent, since its service has answered a probe with $status."
+                'NOT_JOINED',
+                "The call was not sent, since its service has answered a probe with $status."
             );
         });
     }

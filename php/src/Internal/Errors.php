@@ -23,7 +23,7 @@ final class Errors
     /** Its reason tells the caller that a retry may succeed. */
     public static function outage(): Failure
     {
-        return new Failure('RESOURCE_FAILED The request has no connection to its database.');
+        return new Failure('RESOURCE_FAILED', 'The request has no connection to its database.');
     }
 
     public static function isOutage(Throwable $error): bool
@@ -44,11 +44,12 @@ final class Errors
         $state = $error instanceof PDOException ? (string) $error->getCode() : $error::class;
         $raised = preg_match('/nemcon: (.*)/', $error->getMessage(), $found) ? $found[1] : '';
         $isLocked = ($error->errorInfo[2] ?? '') === 'database is locked';
-        return new Failure(match (true) {
-            $isLocked, in_array($state, self::CONFLICT_STATES, true) => 'CONFLICT The request has lost a conflict.',
-            $state === 'NC004' => "INVALID_REQUEST $raised",
-            str_starts_with($state, 'NC0') => "TICKET_REFUSED $raised",
-            default => "OPERATION_FAILED The request failed with $state.",
-        });
+        return match (true) {
+            $isLocked, in_array($state, self::CONFLICT_STATES, true)
+                => new Failure('CONFLICT', 'The request has lost a conflict.'),
+            $state === 'NC004' => new Failure('INVALID_REQUEST', $raised),
+            str_starts_with($state, 'NC0') => new Failure('TICKET_REFUSED', $raised),
+            default => new Failure('OPERATION_FAILED', "The request failed with $state."),
+        };
     }
 }

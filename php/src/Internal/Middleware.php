@@ -69,7 +69,7 @@ final class Middleware
             return new Response('', 400, ['Nemcon-Failure' => 'TICKET_REFUSED This is no ticket.']);
         }
         if (!preg_match('/^[\w.-]+~[\w-]{22}$/D', $ticket)) {
-            return $this->failed(400, 'TICKET_REFUSED This is no ticket.');
+            return $this->failed(400, new Failure('TICKET_REFUSED', 'This is no ticket.'));
         }
         // The request has not passed its proxy. With the context `none`, its calls would commit alone.
         if (Current::$context === 'none') {
@@ -82,7 +82,7 @@ final class Middleware
         try {
             $response = $part->run(fn () => WatchedExceptionHandler::watch($part, fn () => $next($request)));
         } catch (Failure $failure) {
-            $response = $this->failed(500, $failure->getMessage());
+            $response = $this->failed(500, $failure);
         } finally {
             $this->arrangeTermination($request);
         }
@@ -102,13 +102,13 @@ final class Middleware
         try {
             $answer = $part->calls->end($part, ['response' => $own]);
         } catch (Failure $failure) {
-            return $this->failed(500, $failure->getMessage());
+            return $this->failed(500, $failure);
         }
         $part->noteLasting($answer['once'] ?? null);
         if ($answer === null || $answer['outcome'] === 'open') {
             return $response;
         }
-        $failed = $this->failed(500, "{$answer['reason']} {$answer['detail']}");
+        $failed = $this->failed(500, new Failure($answer['reason'], $answer['detail']));
         $response->headers->set('Nemcon-Failure', $failed->headers->get('Nemcon-Failure'));
         return $answer['isOwn'] ? $response : $failed;
     }
@@ -119,7 +119,9 @@ final class Middleware
         [Current::$context, ReadOnlyCall::$hasRefusedWrite] = [ReadOnlyCall::CONTEXT, false];
         app()->terminating(fn () => Current::$context = 'none');
         $response = in_array($request->getRealMethod(), self::SAFE_METHODS, true) ? $next($request) : null;
-        return $response && !ReadOnlyCall::$hasRefusedWrite ? $response : $this->failed(500, ReadOnlyCall::REFUSAL);
+        return $response && !ReadOnlyCall::$hasRefusedWrite
+            ? $response
+            : $this->failed(500, new Failure('INVALID_REQUEST', ReadOnlyCall::REFUSAL));
     }
 
     private function arrangeTermination(Request $request): void
@@ -135,8 +137,9 @@ final class Middleware
         });
     }
 
-    private function failed(int $status, string $why): Response
+    private function failed(int $status, Failure $failure): Response
     {
+        $why = $failure->getMessage();
         Log::error("A request with a ticket is rolled back: $why");
         return new Response('', $status, ['Nemcon-Failure' => substr(preg_replace('/[^ -~]/', '?', $why), 0, 300)]);
     }

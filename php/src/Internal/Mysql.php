@@ -98,9 +98,9 @@ final class Mysql extends Driver
             $state, $first, $this->last, $this->abandon, $this->outcomeQuery, $unsafe,
             $this->level, $modes, $autocommit, $connectionId,
         ] = $this->readTicket()
-            ?? throw new Failure('TICKET_REFUSED This ticket is unknown, over, or not for this database.');
+            ?? throw new Failure('TICKET_REFUSED', 'This ticket is unknown, over, or not for this database.');
         $this->connectionId = (int) $connectionId;
-        $state === 'unused' || throw new Failure('TICKET_REFUSED This ticket has been used.');
+        $state === 'unused' || throw new Failure('TICKET_REFUSED', 'This ticket has been used.');
         $autocommit || $this->part->refuse('The connection needs autocommit.');
         $this->modes = explode(',', $modes ?? '');
         $this->listed = array_fill_keys(array_filter(explode("\n", $unsafe ?? '')), true);
@@ -227,7 +227,7 @@ final class Mysql extends Driver
                     . 'The service needs MySQL, PostgreSQL, or the join through the coordinator.');
             }
             in_array(self::numberOf($error), self::NO_TICKETS_ERRORS, true) || throw $error;
-            throw new Failure("TICKET_REFUSED The service can't read nemcon_tickets. The participant needs "
+            throw new Failure('TICKET_REFUSED', "The service can't read nemcon_tickets. The participant needs "
                 . "parts: allowed, and nemcon doctor names missing rights. MySQL says: {$error->errorInfo[2]}");
         }
     }
@@ -241,14 +241,14 @@ final class Mysql extends Driver
             array_map($this->pdo->exec(...), explode('; ', $list));
         } catch (PDOException $error) {
             if (self::numberOf($error) === self::TICKET_IN_USE_ERROR) {
-                throw new Failure('TICKET_REFUSED This ticket is in use.');
+                throw new Failure('TICKET_REFUSED', 'This ticket is in use.');
             }
             if (in_array(self::numberOf($error), self::DENIED_ERRORS, true)) {
                 $this->part->refuse('The service lacks a right, and nemcon doctor names missing rights. '
                     . "MySQL says: {$error->errorInfo[2]}");
             }
             $hasCause = preg_match("/nemcon: ([^']*)/", $error->getMessage(), $found);
-            throw $hasCause ? new Failure("$reason $found[1]") : $error;
+            throw $hasCause ? new Failure($reason, $found[1]) : $error;
         }
     }
 
@@ -314,8 +314,8 @@ final class Mysql extends Driver
 
     private function rerunSerializable(string $through): never
     {
-        $this->part->fail(new Failure("CONFLICT NEEDS_SERIALIZABLE The request would read an old snapshot through "
-            . "$through, so its next run is serializable. A pool at read committed needs no such run."));
+        $this->part->fail(new Failure('CONFLICT', 'NEEDS_SERIALIZABLE The request would read an old snapshot '
+            . "through $through, so its next run is serializable. A pool at read committed needs no such run."));
     }
 
     private function checkSearch(MysqlSql $sql): void
@@ -381,7 +381,7 @@ final class Mysql extends Driver
             self::isFatal($error) && throw $error;
             // If no row is left after the wait, a version column has noticed the holder's write.
             if (self::numberOf($error) === self::ROW_HELD_ERROR && $findsRow('FOR UPDATE')) {
-                $this->part->fail(new Failure('CONFLICT Another transaction was changing this row.'));
+                $this->part->fail(new Failure('CONFLICT', 'Another transaction was changing this row.'));
             }
         }
     }

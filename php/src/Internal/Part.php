@@ -235,7 +235,7 @@ final class Part
     public function setRollbackOnly(): void
     {
         if ($this->state !== PartState::Open && $this->state !== PartState::Aborted) {
-            throw new Failure('INVALID_REQUEST Nemcon::setRollbackOnly() was called after the response.');
+            throw new Failure('INVALID_REQUEST', 'Nemcon::setRollbackOnly() was called after the response.');
         }
         $this->isRollbackOnly = true;
     }
@@ -274,7 +274,7 @@ final class Part
     public function noteFailedCall(string $failure): void
     {
         if ($this->state === PartState::Open) {
-            $this->failure ??= new Failure($failure);
+            $this->failure ??= Failure::fromHeader($failure);
         }
     }
 
@@ -299,12 +299,13 @@ final class Part
     public function checkConnection(Database $db, string $sql): void
     {
         if ($this->state === PartState::Prepared && !$this->isAnswered && !headers_sent()) {
-            throw new Failure("SQL between nemcon's middleware and the response can't join the transaction.");
+            $detail = "SQL between nemcon's middleware and the response can't join the transaction.";
+            throw new Failure('INVALID_REQUEST', $detail);
         } elseif ($this->state !== PartState::Open) {
             // Terminable middleware, `defer` and `dispatchAfterResponse` write only after a commit.
             if (Sql::of($db, $sql)->mayWrite() || $this->state === PartState::Prepared) {
                 $this->decision() === PartState::Committed
-                    || throw new Failure("The request's transaction has aborted.");
+                    || throw new Failure('INVALID_REQUEST', "The request's transaction has aborted.");
             }
         } elseif ($this->ticket === null && !$this->isIndependent($db)) {
             $this->refuse('This transaction has begun without a database, so a statement would commit alone.');
@@ -321,13 +322,13 @@ final class Part
     public function checkOpen(): void
     {
         if ($this->failure || $this->state !== PartState::Open) {
-            throw $this->failure ?? new Failure("INVALID_REQUEST The request's PDO was used after its response.");
+            throw $this->failure ?? new Failure('INVALID_REQUEST', "The request's PDO was used after its response.");
         }
     }
 
     public function refuse(string $why): never
     {
-        $this->fail(new Failure("INVALID_REQUEST $why"));
+        $this->fail(new Failure('INVALID_REQUEST', $why));
     }
 
     public function fail(Throwable $error): never

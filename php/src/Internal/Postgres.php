@@ -198,7 +198,7 @@ final class Postgres extends Driver
             if (self::countOf($result, $statement) === 0 || !in_array($error->getCode(), ['55P03', '57014'], true)) {
                 return $result;
             }
-            $this->part->fail(new Failure('CONFLICT Another transaction was changing this row.'));
+            $this->part->fail(new Failure('CONFLICT', 'Another transaction was changing this row.'));
         }
     }
 }

@@ -15,7 +15,7 @@ use Nemcon\Laravel\Failure;
 final class ReadOnlyCall
 {
     public const CONTEXT = 'readonly';
-    public const REFUSAL = 'INVALID_REQUEST This call is made within a transaction, and has no ticket, so it would '
+    public const REFUSAL = 'This call is made within a transaction, and has no ticket, so it would '
         . "commit alone. Name this service in the caller's services or NEMCON_SERVICES, send the call to a --call "
         . "port of the caller's sidecar, or give it the context none.";
 
@@ -32,7 +32,7 @@ final class ReadOnlyCall
         // A query that only locks rows has the word UPDATE too.
         if ($sql->mayWrite() && ($sql->tables()->writes() || !$sql->tables()->locks())) {
             self::$hasRefusedWrite = true;
-            throw new Failure(self::REFUSAL);
+            throw new Failure('INVALID_REQUEST', self::REFUSAL);
         }
     }
 }

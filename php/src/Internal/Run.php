@@ -132,7 +132,7 @@ final class Run
             return new NamedCall($target, $this->server->askOnce('/v1/runs/ticket', $request, $waitS));
         } catch (Failure $failure) {
             // A ticket may have been given, so only another run can commit.
-            throw $failure->isRetryable ? new Failure("RESOURCE_FAILED {$failure->detail()}", true) : $failure;
+            throw $failure->isRetryable ? new Failure('RESOURCE_FAILED', $failure->detail(), true) : $failure;
         }
     }
 }

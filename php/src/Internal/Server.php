@@ -72,7 +72,7 @@ final class Server
         if (preg_match('/^\S+ 200/', $head)) {
             return $answer;
         }
-        $failure = new Failure("{$answer['reason']} {$answer['detail']}", !empty($answer['retryable']));
+        $failure = new Failure((string) $answer['reason'], (string) $answer['detail'], !empty($answer['retryable']));
         self::$turn += (int) $failure->isRetryable;
         throw $failure;
     }
@@ -112,7 +112,7 @@ final class Server
         $remedy = 'Check that nemcon serve runs there. With TLS, check the files, and that the address has https.';
         // A load balancer answers with a 5xx while it has no server.
         $mayPass = !preg_match('/^\S+ [34]/', $head);
-        throw new Failure("COORDINATOR_UNREACHABLE $url can't be asked: $why. $remedy", $mayPass);
+        throw new Failure('COORDINATOR_UNREACHABLE', "$url can't be asked: $why. $remedy", $mayPass);
     }
 
     private function checkedUrl(string $url): string

@@ -46,7 +46,7 @@ final class Settings
 
     public static function refuse(string $why): never
     {
-        throw new Failure("CONFIG_INVALID $why");
+        throw new Failure('CONFIG_INVALID', $why);
     }
 
     private static function value(string $name): mixed

@@ -20,13 +20,14 @@ final class Sidecar
         try {
             [$head, $answer] = $server->exchange($path, $body, 300, ...($ticket ? ["Nemcon-Ticket: $ticket"] : []));
         } catch (Failure $failure) {
-            throw new Failure("PARTICIPANT_UNREACHABLE {$failure->detail()}");
+            throw new Failure('PARTICIPANT_UNREACHABLE', $failure->detail());
         }
         if (preg_match('/^\S+ 2/', $head)) {
             return $answer;
         }
         Log::error("$path: {$answer['detail']}");
-        throw new Failure(preg_match('/^Nemcon-Failure: (.*)/mi', $head, $found) ? $found[1] : $answer['reason']);
+        $hasHeader = preg_match('/^Nemcon-Failure: (.*)/mi', $head, $found);
+        throw $hasHeader ? Failure::fromHeader($found[1]) : new Failure((string) $answer['reason']);
     }
 
     /** Outlasts any outage, as the transaction does. */

@@ -63,7 +63,8 @@ final class Transaction
     {
         try {
             $this->fields['key'] === null || throw new Failure(
-                "INVALID_REQUEST Work within a transaction can't have a key of its own. "
+                'INVALID_REQUEST',
+                "Work within a transaction can't have a key of its own. "
                 . 'Give the key to the caller who begins that transaction.'
             );
             return ($this->work)();
@@ -77,13 +78,14 @@ final class Transaction
     {
         if (Current::$part || Current::$context === ReadOnlyCall::CONTEXT) {
             throw new Failure(
-                'INVALID_REQUEST This code works for a transaction that it has not joined, so a new one would commit '
+                'INVALID_REQUEST',
+                'This code works for a transaction that it has not joined, so a new one would commit '
                 . 'alone. If it may, begin it in Nemcon::outside.'
             );
         }
         $db = app('db')->connection();
         if ($hasDatabase && ($db->transactionLevel() > 0 || $db->getRawPdo() instanceof Connection)) {
-            throw new Failure('INVALID_REQUEST A local transaction is open. Put Nemcon::transact around it.');
+            throw new Failure('INVALID_REQUEST', 'A local transaction is open. Put Nemcon::transact around it.');
         }
     }
 
@@ -129,7 +131,8 @@ final class Transaction
     {
         $part->noteLasting('a save of an earlier model of ' . $model::class);
         if (isset($this->fields['past'])) {
-            $part->fail(new Failure('CONFLICT The first run has aborted. Load or make the model within the function.'));
+            $detail = 'The first run has aborted. Load or make the model within the function.';
+            $part->fail(new Failure('CONFLICT', $detail));
         }
     }
 
@@ -174,7 +177,8 @@ final class Transaction
         $this->result = $this->models->watch(function () {
             $result = ($this->work)();
             $result instanceof PromiseInterface && throw new Failure(
-                'INVALID_REQUEST The function has returned a promise, whose call would commit alone. Wait for it there.'
+                'INVALID_REQUEST',
+                'The function has returned a promise, whose call would commit alone. Wait for it there.'
             );
             // Such a job is sent when its last reference goes.
             return $result instanceof PendingDispatch ? null : $result;
@@ -185,7 +189,8 @@ final class Transaction
         // A repeat could not return the object, and a model's JSON may hold secrets.
         $all = [$this->result];
         array_walk_recursive($all, fn ($each) => is_object($each) && throw new Failure(
-            'INVALID_REQUEST With a key the result is stored, and ' . get_debug_type($each) . ' is no plain data. '
+            'INVALID_REQUEST',
+            'With a key the result is stored, and ' . get_debug_type($each) . ' is no plain data. '
             . 'Return an id, an array or null.'
         ));
         return json_encode($this->result, JSON_THROW_ON_ERROR | JSON_PRESERVE_ZERO_FRACTION);
@@ -211,8 +216,8 @@ final class Transaction
             'committed' => isset($answer['isRepeat']) ? json_decode((string) $answer['value'], true) : $this->result,
             'aborted' => throw $this->thrown && ($answer['isOwn'] ?? false)
                 ? $this->thrown
-                : new Failure("{$answer['reason']} {$answer['detail']}", $isRetryable, $this->thrown, $id),
-            default => throw new Failure("OUTCOME_UNKNOWN {$answer['detail']} $ask", transactionId: $id),
+                : new Failure($answer['reason'], $answer['detail'], $isRetryable, $this->thrown, $id),
+            default => throw new Failure('OUTCOME_UNKNOWN', "{$answer['detail']} $ask", transactionId: $id),
         };
     }
 }

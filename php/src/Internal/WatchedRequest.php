@@ -43,7 +43,8 @@ final class WatchedRequest extends PendingRequest
         $isLate = $this->part && $this->part !== Current::$part && !$this->part->isOpen();
         if ($isLate && Calls::participantAt(new Uri($url)) !== null) {
             throw new Failure(
-                'INVALID_REQUEST The work has ended before its call to a named service was sent, so that call would '
+                'INVALID_REQUEST',
+                'The work has ended before its call to a named service was sent, so that call would '
                 . 'commit alone. Wait for it within the work.'
             );
         }

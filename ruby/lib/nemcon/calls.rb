@@ -64,7 +64,8 @@ module Nemcon
       named.report[:probe] = Run.answer(response.code, response)
       return if response["Nemcon-Failure"]&.start_with?("TICKET_REFUSED")
 
-      raise Failure, "NOT_JOINED The call was not sent, since its service has answered a probe with #{response.code}."
+      raise Failure.new("NOT_JOINED",
+                        "The call was not sent, since its service has answered a probe with #{response.code}.")
     end
 
     def nemcon_add_context(call)
@@ -79,8 +80,9 @@ module Nemcon
       return if Middleware::SAFE_METHODS.include?(method) || !Rails.application
       return unless Services.new(Rails.configuration.nemcon).participant_at(address, port)
 
-      raise Failure, "INVALID_REQUEST This thread belongs to no request or transaction, so its call to a named " \
-                     "service would commit alone. Call within Nemcon.transact or Nemcon.outside."
+      raise Failure.new("INVALID_REQUEST",
+                        "This thread belongs to no request or transaction, so its call to a named service would " \
+                        "commit alone. Call within Nemcon.transact or Nemcon.outside.")
     end
 
     # The text leaves out the path, which may hold a secret.

@@ -5,20 +5,25 @@ module Nemcon
   # The message is the value of the header Nemcon-Failure: a reason such as CONFLICT, and a detail without row data.
   # `Nemcon.transact` raises it too, and only after the reason OUTCOME_UNKNOWN may its transaction have committed.
   class Failure < StandardError
+    # @return [String] one of nemcon's stable reasons
+    attr_reader :reason
+
+    # @return [String]
+    attr_reader :detail
+
     # @return [String, nil] the id of its transaction, if one has begun
     attr_reader :transaction_id
 
-    def initialize(message = nil, retryable: false, transaction_id: Nemcon.transaction_id)
-      super(message)
+    # @api private
+    def self.from_header(value) = new(*value.partition(" ").values_at(0, 2))
+
+    def initialize(reason, detail = nil, retryable: false, transaction_id: Nemcon.transaction_id)
+      super(detail.to_s.empty? ? reason : "#{reason} #{detail}")
+      @reason = reason.to_s.scrub
+      @detail = detail.to_s.scrub
       @transaction_id = transaction_id
       @is_retryable = retryable == true
     end
-
-    # @return [String] one of nemcon's stable reasons
-    def reason = message.scrub.partition(" ").first
-
-    # @return [String]
-    def detail = message.scrub.partition(" ").last
 
     # @return [Boolean] whether the same work may succeed later
     def retryable? = @is_retryable
@@ -36,18 +41,18 @@ module Nemcon
 
         state = sql_state(error)
         if conflict?(error)
-          Failure.new("CONFLICT The request has lost a conflict.")
+          Failure.new("CONFLICT", "The request has lost a conflict.")
         elsif outage?(error)
           outage
         elsif state&.start_with?("NC")
-          Failure.new("#{state == "NC004" ? "INVALID_REQUEST" : "TICKET_REFUSED"} #{error.message[/nemcon: (.*)/, 1]}")
+          Failure.new(state == "NC004" ? "INVALID_REQUEST" : "TICKET_REFUSED", error.message[/nemcon: (.*)/, 1])
         else
-          Failure.new("OPERATION_FAILED The request failed with #{state || error.class}.")
+          Failure.new("OPERATION_FAILED", "The request failed with #{state || error.class}.")
         end
       end
 
       # Its reason tells the caller that a retry may succeed.
-      def outage = Failure.new("RESOURCE_FAILED The request has no connection to its database.")
+      def outage = Failure.new("RESOURCE_FAILED", "The request has no connection to its database.")
 
       def outage?(error)
         kinds = [ActiveRecord::ConnectionNotEstablished]

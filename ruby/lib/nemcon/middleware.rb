@@ -7,13 +7,17 @@ module Nemcon
   class Middleware
     TRANSACTION_CONTEXT = /\A([0-9a-f]{32}|unproxied|readonly)\z/
     SAFE_METHODS = %w[GET HEAD OPTIONS TRACE].freeze
-    BYPASSED_PROXY = "INVALID_REQUEST This call is made within a transaction, and has no ticket, so it would commit " \
-                     "alone. Name this service in the caller's services or NEMCON_SERVICES, send the call to a " \
-                     "--call port of the caller's sidecar, or give it the context none."
 
-    def self.failed(status, why, transaction = Nemcon.transaction_id)
-      Log.error("A request with a ticket is rolled back: #{why}", transaction)
-      [status, { "nemcon-failure" => why.b.gsub(/[^ -~]/n, "?")[0, 300] }, []]
+    def self.bypassed_proxy
+      Failure.new("INVALID_REQUEST",
+                  "This call is made within a transaction, and has no ticket, so it would commit alone. " \
+                  "Name this service in the caller's services or NEMCON_SERVICES, send the call to a " \
+                  "--call port of the caller's sidecar, or give it the context none.")
+    end
+
+    def self.failed(status, failure, transaction = Nemcon.transaction_id)
+      Log.error("A request with a ticket is rolled back: #{failure.message}", transaction)
+      [status, { "nemcon-failure" => failure.message.b.gsub(/[^ -~]/n, "?")[0, 300] }, []]
     end
 
     def initialize(app) = @app = app
@@ -31,16 +35,16 @@ module Nemcon
 
     # A call with the context of a transaction gets its ticket from the caller's proxy. Without one it may only read.
     def serve_read_only(request, env)
-      return failed(500, BYPASSED_PROXY) unless SAFE_METHODS.include?(env["REQUEST_METHOD"])
+      return failed(500, Middleware.bypassed_proxy) unless SAFE_METHODS.include?(env["REQUEST_METHOD"])
 
       request.context = Request::READ_ONLY
       response = serve_plain(request, env)
       return response unless request.refused_write?
 
       response.last.close
-      failed(500, BYPASSED_PROXY)
+      failed(500, Middleware.bypassed_proxy)
     rescue StandardError
-      request.refused_write? ? failed(500, BYPASSED_PROXY) : raise
+      request.refused_write? ? failed(500, Middleware.bypassed_proxy) : raise
     end
 
     # The request lasts until the server closes its body, since a streamed body may call services.
@@ -53,14 +57,14 @@ module Nemcon
 
     def join(request, env)
       unless env["HTTP_NEMCON_TICKET"].b.match?(/\A[\w.-]+~[\w-]{22}\z/)
-        return failed(400, "TICKET_REFUSED This is no ticket.")
+        return failed(400, Failure.new("TICKET_REFUSED", "This is no ticket."))
       end
 
       request.context = Request::UNPROXIED if [Request::NO_CONTEXT, ""].include?(request.context)
       request.part = env["nemcon.part"] = Part.for(env)
       request.part.run { @app.call(env) }
     rescue Failure => e
-      failed(500, e.message)
+      failed(500, e)
     end
 
     def failed(...) = Middleware.failed(...)
@@ -104,10 +108,10 @@ module Nemcon
     end
 
     def after_calls(part, status, headers, body)
-      why, is_own = part.report_calls(status.to_i)
-      return [status, headers, body] unless why
+      failure, is_own = part.report_calls(status.to_i)
+      return [status, headers, body] unless failure
 
-      failed = Middleware.failed(500, why, part.transaction_id)
+      failed = Middleware.failed(500, failure, part.transaction_id)
       return [status, headers.merge(failed[1]), body] if is_own
 
       body.close if body.respond_to?(:close)

@@ -83,8 +83,9 @@ module Nemcon
     def begin_transaction = @db.begin_transaction(joinable: false, _lazy: false)
 
     def join
-      @row = read_ticket or raise Failure, "TICKET_REFUSED This ticket is unknown, over, or not for this database."
-      raise Failure, "TICKET_REFUSED This ticket has been used." unless @row.state == "unused"
+      @row = read_ticket
+      raise Failure.new("TICKET_REFUSED", "This ticket is unknown, over, or not for this database.") unless @row
+      raise Failure.new("TICKET_REFUSED", "This ticket has been used.") unless @row.state == "unused"
 
       refuse("The connection needs autocommit.") unless @row.autocommit == "1"
       @modes = @row.modes.split(",")
@@ -112,8 +113,9 @@ module Nemcon
       end
       raise unless NO_TICKETS_ERRORS.include?(e.error_number)
 
-      raise Failure, "TICKET_REFUSED The service can't read nemcon_tickets. The participant needs parts: allowed, " \
-                     "and nemcon doctor names missing rights. MySQL says: #{e.message}"
+      raise Failure.new("TICKET_REFUSED",
+                        "The service can't read nemcon_tickets. The participant needs parts: allowed, and nemcon " \
+                        "doctor names missing rights. MySQL says: #{e.message}")
     end
 
     # @param reason of a failure that the participant's statements name themselves
@@ -122,13 +124,13 @@ module Nemcon
       @driver.abandon_results!
       list.split("; ").each { query(_1) }
     rescue Mysql2::Error => e
-      raise Failure, "TICKET_REFUSED This ticket is in use." if e.error_number == TICKET_IN_USE_ERROR
+      raise Failure.new("TICKET_REFUSED", "This ticket is in use.") if e.error_number == TICKET_IN_USE_ERROR
 
       if DENIED_ERRORS.include?(e.error_number)
         refuse("The service lacks a right, and nemcon doctor names missing rights. MySQL says: #{e.message}")
       end
       cause = e.message.b[/nemcon: ([^']*)/, 1] or raise
-      raise Failure, "#{reason} #{cause}"
+      raise Failure.new(reason, cause)
     end
 
     # A ROLLBACK fails within XA, so a connection that can't leave it is closed.
@@ -194,8 +196,9 @@ module Nemcon
     def listed(use, names) = names.find { @listed.include?("#{use} #{_1}") }
 
     def rerun_serializable(through)
-      fail_with(Failure.new("CONFLICT NEEDS_SERIALIZABLE The request would read an old snapshot through #{through}, " \
-                            "so its next run is serializable. A pool at read committed needs no such run."))
+      detail = "NEEDS_SERIALIZABLE The request would read an old snapshot through #{through}, " \
+               "so its next run is serializable. A pool at read committed needs no such run."
+      fail_with(Failure.new("CONFLICT", detail))
     end
 
     # MySQL takes no SET TRANSACTION within XA, so the part does what it asks for.
@@ -239,7 +242,7 @@ module Nemcon
       # If no row is left after the wait, a version column has noticed the holder's write.
       return if lock_rows("#{rows} FOR UPDATE", own_binds).empty?
 
-      fail_with(Failure.new("CONFLICT Another transaction was changing this row."))
+      fail_with(Failure.new("CONFLICT", "Another transaction was changing this row."))
     end
 
     # The UPDATE itself reports an error in its clauses.

@@ -23,8 +23,8 @@ module Nemcon
       pool = ActiveRecord::Base.connection_pool
       db = pool.respond_to?(:lease_connection) ? pool.lease_connection : pool.connection
       kind = [Sqlite, Postgres, Mysql].find { _1::ADAPTERS.include?(db.adapter_name) }
-      raise Failure, "INVALID_REQUEST The gem nemcon-rails can't join on #{db.adapter_name}." unless kind
-      raise Failure, "INVALID_REQUEST A transaction is open before the request joins." if db.transaction_open?
+      raise Failure.new("INVALID_REQUEST", "The gem nemcon-rails can't join on #{db.adapter_name}.") unless kind
+      raise Failure.new("INVALID_REQUEST", "A transaction is open before the request joins.") if db.transaction_open?
 
       kind.new(db, env, run)
     rescue ActiveRecord::ConnectionNotEstablished => e
@@ -82,7 +82,7 @@ module Nemcon
     end
 
     def set_rollback_only
-      raise Failure, "INVALID_REQUEST Nemcon.set_rollback_only was called after the response." if @transaction
+      raise Failure.new("INVALID_REQUEST", "Nemcon.set_rollback_only was called after the response.") if @transaction
 
       @is_rollback_only = true
       nil
@@ -110,7 +110,7 @@ module Nemcon
     # A rerun would compute on what an aborted run has left in that record.
     def note_earlier_save(record, is_rerun)
       note_lasting("a save of an earlier record of #{record.class}")
-      fail_with(Failure.new("CONFLICT The first run has aborted. Load the record within the block.")) if is_rerun
+      fail_with(Failure.new("CONFLICT", "The first run has aborted. Load the record within the block.")) if is_rerun
     end
 
     # Returns the call with its ticket, or nil if the address is not a named service's.
@@ -152,9 +152,9 @@ module Nemcon
       response = Run.answer(status, "nemcon-rollback" => rollback_header(status))
       answer = @run.close(self, { response: { **response, accept: @env["HTTP_NEMCON_ACCEPT"].to_s.scrub } }) or return
       note_lasting(answer["once"])
-      ["#{answer["reason"]} #{answer["detail"]}", answer["isOwn"]] unless answer["outcome"] == "open"
+      [Failure.new(answer["reason"], answer["detail"]), answer["isOwn"]] unless answer["outcome"] == "open"
     rescue Failure => e
-      [e.message, false]
+      [e, false]
     end
 
     def note_exception = @has_exception = true
@@ -169,7 +169,7 @@ module Nemcon
 
     def note_call_response(response)
       failure = response["Nemcon-Failure"]
-      @failure = Failure.new(failure) if failure && !@failure && !@ended_at
+      @failure = Failure.from_header(failure) if failure && !@failure && !@ended_at
     end
 
     # Takes the status that the application finally answers with.
@@ -191,7 +191,7 @@ module Nemcon
       "after-call" if status < 400 && exception?
     end
 
-    def refuse(why) = fail_with(Failure.new("INVALID_REQUEST #{why}"))
+    def refuse(why) = fail_with(Failure.new("INVALID_REQUEST", why))
 
     def statement(text, binds, &send)
       @statement_count += 1
@@ -247,7 +247,7 @@ module Nemcon
       return if committed? || !Sql.of(connection, text).may_write?
 
       Log.error("A thread's write is refused, since the transaction of its request has aborted.", transaction_id)
-      raise Failure, "INVALID_REQUEST The request's transaction has aborted."
+      raise Failure.new("INVALID_REQUEST", "The request's transaction has aborted.")
     end
 
     def open_transaction

@@ -141,7 +141,7 @@ module Nemcon
     # Code can still ask for a prepared statement by itself.
     def fail_for_stale_statement
       @has_stale_statement = true
-      fail_with(Failure.new("CONFLICT A table has changed since a statement was prepared."))
+      fail_with(Failure.new("CONFLICT", "A table has changed since a statement was prepared."))
     end
 
     # Outside a local transaction, an error undoes only its statement.
@@ -167,7 +167,7 @@ module Nemcon
       result = with_statement_savepoint(&send)
       return result if !%w[55P03 57014].include?(Errors.sql_state(e)) || result.try(:cmd_tuples)&.zero?
 
-      fail_with(Failure.new("CONFLICT Another transaction was changing this row."))
+      fail_with(Failure.new("CONFLICT", "Another transaction was changing this row."))
     end
   end
   private_constant :Postgres

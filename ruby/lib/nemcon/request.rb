@@ -51,7 +51,7 @@ module Nemcon
       return unless Sql.of(connection, text).writes?
 
       @has_refused_write = true
-      raise Failure, Middleware::BYPASSED_PROXY
+      raise Middleware.bypassed_proxy
     end
 
     def refused_write? = @has_refused_write

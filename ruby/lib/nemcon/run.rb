@@ -51,7 +51,7 @@ module Nemcon
     # Gives a call its ticket.
     def enter(target, description)
       @lock.synchronize do
-        raise Failure, "NOT_ACTIVE The call has begun after the end of its work." if @is_over
+        raise Failure.new("NOT_ACTIVE", "The call has begun after the end of its work.") if @is_over
 
         start({ joins: @joins }, [target], Server.now + JOINED_TIMEOUT_S) unless @state
         at = @unused.index { _1.target == target }
@@ -84,7 +84,7 @@ module Nemcon
       call_of(target, @server.ask_once("/v1/runs/ticket", request, [left_ms / 1000.0, ABORT_PATIENCE_S].max))
     rescue Failure => e
       # A ticket may have been given, so only another run can commit.
-      raise e.retryable? ? Failure.new("RESOURCE_FAILED #{e.detail}", retryable: true) : e
+      raise e.retryable? ? Failure.new("RESOURCE_FAILED", e.detail, retryable: true) : e
     end
 
     def call_of(target, given)

@@ -63,7 +63,7 @@ module Nemcon
       answer = JSON.parse(response.body.to_s)
       return answer if response.is_a?(Net::HTTPOK)
 
-      failure = Failure.new("#{answer.fetch("reason")} #{answer["detail"]}", retryable: answer["retryable"])
+      failure = Failure.new(answer.fetch("reason"), answer["detail"], retryable: answer["retryable"])
       move_on(url) if failure.retryable?
       raise failure
     rescue JSON::ParserError, KeyError
@@ -122,11 +122,12 @@ module Nemcon
 
     def unreachable(url, why, may_pass)
       move_on(url)
-      Failure.new("COORDINATOR_UNREACHABLE #{url} can't be asked: #{why}. Check that nemcon serve runs at this " \
-                  "address, and with TLS that the address has https and the files are right.", retryable: may_pass)
+      detail = "#{url} can't be asked: #{why}. Check that nemcon serve runs at this address, " \
+               "and with TLS that the address has https and the files are right."
+      Failure.new("COORDINATOR_UNREACHABLE", detail, retryable: may_pass)
     end
 
-    def refuse(why) = raise(Failure, "CONFIG_INVALID #{why}")
+    def refuse(why) = raise(Failure.new("CONFIG_INVALID", why))
   end
   private_constant :Server
 end

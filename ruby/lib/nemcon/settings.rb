@@ -46,8 +46,9 @@ module Nemcon
 
     def parse(entry)
       parts = ENTRY.match(entry) or
-        raise Failure, "CONFIG_INVALID NEMCON_SERVICES, or config.nemcon.services, has #{entry}. Give an origin or a " \
-                       "host without a path, and its participant, as in stock:8001=stock."
+        raise Failure.new("CONFIG_INVALID",
+                          "NEMCON_SERVICES, or config.nemcon.services, has #{entry}. Give an origin or a host " \
+                          "without a path, and its participant, as in stock:8001=stock.")
       port = parts[:port]&.to_i || { "http://" => 80, "https://" => 443 }[parts[:scheme]]
       [[parts[:host].delete("[]").downcase, port], parts[:participant]]
     end

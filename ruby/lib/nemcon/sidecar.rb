@@ -14,9 +14,9 @@ module Nemcon
       return answer if response.is_a?(Net::HTTPSuccess)
 
       Log.error("#{path}: #{answer["detail"]}")
-      raise Failure, response["Nemcon-Failure"] || answer["reason"]
+      raise Failure.from_header(response["Nemcon-Failure"] || answer["reason"].to_s)
     rescue Failure => e
-      raise e.reason == "COORDINATOR_UNREACHABLE" ? Failure.new("PARTICIPANT_UNREACHABLE #{e.detail}") : e
+      raise e.reason == "COORDINATOR_UNREACHABLE" ? Failure.new("PARTICIPANT_UNREACHABLE", e.detail) : e
     end
 
     # Outlasts any outage, as the transaction does.

@@ -9,7 +9,7 @@ module Nemcon
     MOST_TICKETS_AHEAD = 16
     # The calls of each block's latest run, so that its next begin brings their tickets.
     EXPECTED = Concurrent::Map.new
-    JUMP = "INVALID_REQUEST The block was left by return, break or throw, so nothing has committed. Use next, or " \
+    JUMP = "The block was left by return, break or throw, so nothing has committed. Use next, or " \
            "raise. Before Ruby 3.3, Timeout.timeout also leaves it so."
 
     def initialize(key:, key_at:, timeout:, protocol:, database:, &work)
@@ -35,8 +35,9 @@ module Nemcon
 
     def join(around)
       if @fields[:key]
-        raise Failure, "INVALID_REQUEST Work within a transaction can't have a key of its own. " \
-                       "Give the key to the caller who begins that transaction."
+        raise Failure.new("INVALID_REQUEST",
+                          "Work within a transaction can't have a key of its own. Give the key to the caller who " \
+                          "begins that transaction.")
       end
       refusing_jumps.tap { around = nil }
     ensure
@@ -45,19 +46,22 @@ module Nemcon
 
     def check_surroundings
       if Request.part || Request.active&.context == Request::READ_ONLY
-        raise Failure, "INVALID_REQUEST This thread works for a transaction that it has not joined, " \
-                       "so a new one would commit alone. If it may, begin it in Nemcon.outside."
+        raise Failure.new("INVALID_REQUEST",
+                          "This thread works for a transaction that it has not joined, so a new one would commit " \
+                          "alone. If it may, begin it in Nemcon.outside.")
       end
       return unless @has_database && ActiveRecord::Base.connection_pool.active_connection?&.transaction_open?
 
-      raise Failure, "INVALID_REQUEST A transaction of Active Record is open, which would commit alone. " \
-                     "Put Nemcon.transact around it."
+      raise Failure.new("INVALID_REQUEST",
+                        "A transaction of Active Record is open, which would commit alone. Put Nemcon.transact " \
+                        "around it.")
     end
 
     def participant
       Rails.configuration.nemcon.given(:participant).presence&.to_s or
-        raise Failure, "CONFIG_INVALID The participant of the database is not known. " \
-                       "Set NEMCON_PARTICIPANT or config.nemcon.participant."
+        raise Failure.new("CONFIG_INVALID",
+                          "The participant of the database is not known. Set NEMCON_PARTICIPANT or " \
+                          "config.nemcon.participant.")
     end
 
     def pause(millis) = Server.now + (millis / 1000.0) < @deadline && sleep(millis / 1000.0)
@@ -140,7 +144,7 @@ module Nemcon
       raise
     ensure
       @has_jumped = !has_ended
-      raise Failure, JUMP unless has_ended || Thread.current.status == "aborting"
+      raise Failure.new("INVALID_REQUEST", JUMP) unless has_ended || Thread.current.status == "aborting"
     end
 
     # A block's last value is often an accident, and a model's JSON may hold secrets.
@@ -149,8 +153,8 @@ module Nemcon
       when nil, true, false, Integer, Float, String, Symbol then value
       when Array then value.map { plain(_1) }
       when Hash then value.transform_values { plain(_1) }
-      else raise Failure, "INVALID_REQUEST With a key the block's value is stored, and #{value.class} is no plain " \
-                          "data. End the block with an id, a hash or nil."
+      else raise Failure.new("INVALID_REQUEST", "With a key the block's value is stored, and #{value.class} is no " \
+                                                "plain data. End the block with an id, a hash or nil.")
       end
     end
 
@@ -178,11 +182,11 @@ module Nemcon
       when "aborted"
         raise @thrown if @thrown && (answer["isOwn"] || interrupted?)
 
-        why = "#{answer["reason"]} #{answer["detail"]}"
-        raise Failure.new(why, retryable: answer["retryable"], transaction_id: @id), cause: @thrown
+        failure = Failure.new(answer["reason"], answer["detail"], retryable: answer["retryable"], transaction_id: @id)
+        raise failure, cause: @thrown
       else
         ask = "The transaction may have committed: ask by nemcon tx show #{answer["transaction"]}"
-        raise Failure.new("OUTCOME_UNKNOWN #{answer["detail"]} #{ask}", transaction_id: answer["transaction"])
+        raise Failure.new("OUTCOME_UNKNOWN", "#{answer["detail"]} #{ask}", transaction_id: answer["transaction"])
       end
     end
   end
