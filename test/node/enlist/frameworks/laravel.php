@@ -18,7 +18,7 @@ use Symfony\Component\HttpFoundation\{RedirectResponse, Response, StreamedRespon
 use Symfony\Component\HttpKernel\Exception\HttpException;
 use Throwable;
 
-require __DIR__ . '/../../../php/tests/autoload.php';
+require __DIR__ . '/../../../../php/tests/autoload.php';
 class_exists(\GuzzleHttp\Client::class) || require 'GuzzleHttp/autoload.php';
 
 final class Stock extends Illuminate\Database\Eloquent\Model

@@ -9,7 +9,7 @@ require "puma"
 require "puma/server"
 require "socket"
 require "sqlite3"
-require_relative "../../../ruby/lib/nemcon/rails"
+require_relative "../../../../ruby/lib/nemcon/rails"
 
 # The initializer of the manual.
 SQLite3::Database.prepend(Module.new { def transaction(mode = :immediate) = super })
