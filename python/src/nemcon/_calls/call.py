@@ -17,7 +17,7 @@ from .._core.bridge import in_own_thread
 from .._core.client import Branch
 from .._core.proof import OF_BODY, Proof, unproven
 from .._core.statuses import ACCEPT_HEADER, counted_status, is_failure
-from .._effects.outbox import TIMEOUT_S
+from .._effects.join import TIMEOUT_S
 from .._errors import PROBE_TICKET, TICKET_HEADER, NemconError, TransactionAborted, is_of_stub
 from .._gate.progress import CALL_HEADER
 from .._scope.scope import Scope
@@ -206,7 +206,7 @@ class Call(PlainCall):
         try:
             own = scope.calls.own
             if own is None:
-                with scope.outbox.shared_join(None, left_s) as joined:
+                with scope.join.shared_join(None, left_s) as joined:
                     own = joined
             branch = own.transaction.on(self._participant)
             self._ticket = branch._new_ticket()

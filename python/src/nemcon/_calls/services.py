@@ -97,7 +97,7 @@ def _is_invited(ticket: str | None, scope: Scope | None) -> bool:
     if ticket is None or scope is None:
         return ticket is not None
     transaction = ticket.partition("~")[0]
-    return ticket != scope.outbox.ticket and (transaction == scope.transaction_id or transaction in running)
+    return ticket != scope.join.ticket and (transaction == scope.transaction_id or transaction in running)
 
 
 def _service_at(called: Address) -> NamedService | None:

@@ -284,9 +284,9 @@ class Branch:
         transaction = self.transaction
         request = current_request()
         is_in_scope = request is not None and request.is_open and request.transaction_id == transaction.id
-        if request is not None and is_in_scope and transaction._ticket in (None, request.outbox.ticket):
+        if request is not None and is_in_scope and transaction._ticket in (None, request.join.ticket):
             transaction._check()
-            request.outbox.add(operation, self.participant, None if transaction._ticket else transaction)
+            request.join.hold(operation, self.participant, None if transaction._ticket else transaction)
         else:
             self._run(operation)
 
@@ -505,8 +505,8 @@ def _run_once[T](transaction: Transaction, work: Callable[[Transaction], T], is_
 def join(ticket: str | None, *, timeout_s: float = 30.0, url: str | None = None) -> Iterator[Branch]:
     """Joins through the coordinator, and gives the ticket's branch. If the block raises, the transaction aborts."""
     request = current_request()
-    if request is not None and request.is_open and request.outbox.ticket == ticket:
-        with request.outbox.shared_join(url, timeout_s) as branch:
+    if request is not None and request.is_open and request.join.ticket == ticket:
+        with request.join.shared_join(url, timeout_s) as branch:
             try:
                 with _reporting_failure(branch.transaction):
                     yield branch

@@ -20,10 +20,10 @@ OUTSIDE_MARK = "nemcon_outside"
 Outcome = Literal["committed", "aborted", "unknown"]
 
 
-class RequestOutbox(Protocol):
+class RequestJoin(Protocol):
     ticket: str
 
-    def add(self, operation: dict[str, Any], participant: str | None, sender: Any = None) -> None: ...
+    def hold(self, operation: dict[str, Any], participant: str | None, sender: Any = None) -> None: ...
 
     def shared_join(self, url: str | None, timeout_s: float) -> AbstractContextManager[Any]: ...
 
@@ -47,7 +47,7 @@ class JoinedRequest(Run, ABC):
 
     transaction_id = ""
     progress: Progress
-    outbox: RequestOutbox
+    join: RequestJoin
     is_open = False
     is_rollback_only = False
     # Why the request rolls back although the application has not asked for that.

@@ -67,4 +67,4 @@ def send(topic: str, body: object, *, key: str = "", delay_s: float = 0, at: str
         raise
     except (TypeError, ValueError, RecursionError) as error:
         raise request.fail(NemconError("INVALID_REQUEST", f"A message for {topic} is not JSON: {error}")) from error
-    request.outbox.add(operation, at)
+    request.join.hold(operation, at)

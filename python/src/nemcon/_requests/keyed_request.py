@@ -177,7 +177,7 @@ class _Run:
         return self.value
 
     def _to_store(self, scope: Scope, answer: Answer) -> dict[str, Any]:
-        if answer.status in UNREPLAYED_STATUSES and not scope.outbox.has_sent and not self.is_last_round:
+        if answer.status in UNREPLAYED_STATUSES and not scope.join.has_sent and not self.is_last_round:
             return {"version": 1, "kind": "refused"}
         origin = {"key": self.exchange.key, "request": self.exchange.request}
         head = {"version": 1, "origin": origin, "request": self._fingerprint, "status": answer.status}

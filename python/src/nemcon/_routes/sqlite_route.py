@@ -12,7 +12,7 @@ from typing import Any
 from .._core.client import _Api
 from .._core.source import Borrowed, Source
 from .._core.sql import Facts
-from .._effects.outbox import TIMEOUT_S, Outbox
+from .._effects.join import TIMEOUT_S, Join
 from .._errors import NemconError, database_failure
 from .joining import refusal_of_join
 from .replica import FILE_IDENTITY
@@ -51,17 +51,17 @@ class SqliteRoute(Route):
     is_in_branch = True
     is_only_writer = True
 
-    def __init__(self, source: Source, database: Borrowed, outbox: Outbox, left_s: float) -> None:
+    def __init__(self, source: Source, database: Borrowed, join: Join, left_s: float) -> None:
         super().__init__(source, database, NO_SCHEMA, 0, "serializable")
         # SQLite checks deferred keys only in a real COMMIT, so the participant does that with the whole part.
         self.constraint_check = []
-        self._outbox = outbox
+        self._join = join
         self._changes_at_savepoint = 0
         if not source.url:
             raise NemconError("TICKET_REFUSED", NEEDS_PARTS)
         self._url = source.url
         try:
-            script = outbox.open_part(TIMEOUT_S if left_s == math.inf else left_s)
+            script = join.open_part(TIMEOUT_S if left_s == math.inf else left_s)
         except NemconError as error:
             raise refusal_of_join(error) from error.__cause__
         self._transaction: str = script["transaction"]
@@ -74,7 +74,7 @@ class SqliteRoute(Route):
         except Exception as error:
             failure = _failure_of_start(error)
             database.connection.rollback()
-            outbox.give_up_part(failure)
+            join.give_up_part(failure)
             raise failure from error
 
     def _run(self, *statements: str) -> Any:
@@ -133,7 +133,7 @@ class SqliteRoute(Route):
     def prepare(self) -> None:
         rows = self._run(self._run(*self._last))
         self.database.connection.rollback()
-        self._outbox.close_part(self._close_path, rows)
+        self._join.close_part(self._close_path, rows)
 
     def decision_source(self) -> Callable[[], str | None]:
         return self._ask_coordinator

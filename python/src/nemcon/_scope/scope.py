@@ -15,7 +15,7 @@ from .._core.statuses import counted_status, is_failure
 from .._core.warnings import id_for_log, log, warn
 from .._effects.claims import Effect, Effects
 from .._effects.decision import Decision
-from .._effects.outbox import Outbox
+from .._effects.join import Join
 from .._errors import (
     ONCE_HEADER,
     ROLLBACK_HEADER,
@@ -53,7 +53,7 @@ RESPONSE_BYTES = 1 << 20
 
 class Scope(JoinedRequest):
     part: Part
-    outbox: Outbox
+    join: Join
 
     def __init__(self, source: Source, caller: Caller | None = None, own: Branch | None = None) -> None:
         """
@@ -63,7 +63,7 @@ class Scope(JoinedRequest):
         super().__init__(current_run() if caller is None else None)
         self.source = source
         self.effects = Effects(is_own_transaction=own is not None)
-        self.outbox = Outbox(self.effects, source.options.url, own)
+        self.join = Join(self.effects, source.options.url, own)
         self.calls = ScopeCalls(own)
         self.atomic_blocks: set[object] = set()
         # These prepare the ORM's older objects for a rerun, which has to save these attributes of those that it uses.
@@ -177,8 +177,8 @@ class Scope(JoinedRequest):
             self._lock.release()
 
     def _new_place(self, ticket: str | None) -> ScopePlace:
-        self.outbox.ticket = checked_ticket(ticket)
-        self.transaction_id = self.outbox.ticket.partition("~")[0]
+        self.join.ticket = checked_ticket(ticket)
+        self.transaction_id = self.join.ticket.partition("~")[0]
         self._decision.transaction = self.transaction_id
         self._place = ScopePlace(self.source, self.transaction_id, self._call)
         self.progress = self._place.progress
@@ -188,7 +188,7 @@ class Scope(JoinedRequest):
     @property
     def _joins_before_gate(self) -> bool:
         """Calls that wait for a connection of the participant must leave the places to transactions that have one."""
-        return self._own is None and is_shared(self.outbox.ticket) and self.source.vendor == "postgresql"
+        return self._own is None and is_shared(self.join.ticket) and self.source.vendor == "postgresql"
 
     async def await_place(self, ticket: str | None) -> None:
         """A coroutine waits here, so that `open` holds no thread meanwhile. `open` then raises a refusal."""
@@ -243,11 +243,11 @@ class Scope(JoinedRequest):
 
     def _join(self, ticket: str) -> Route:
         if self.source.is_sqlite:
-            return self.source.begin_with(lambda own: SqliteRoute(self.source, own, self.outbox, self.progress.left_s))
+            return self.source.begin_with(lambda own: SqliteRoute(self.source, own, self.join, self.progress.left_s))
         if self.source.vendor == "mysql":
             return self.source.begin_with(lambda database: MysqlRoute(self.source, database, ticket))
         if is_shared(ticket):
-            return open_shared(self.source, self.outbox, self.progress.deadline, self.fail)
+            return open_shared(self.source, self.join, self.progress.deadline, self.fail)
         return self.source.begin_with(lambda database: OwnRoute(self.source, database, ticket))
 
     def close(self, prepares: bool) -> None:
@@ -290,22 +290,22 @@ class Scope(JoinedRequest):
         if prepared is None:
             account = self._account_of_failure(route) or self.calls.account_of(self.failure)
             route.abandon()
-        self.outbox.seal()
+        self.join.seal()
         self.is_prepared = prepared is not None
         self._decision.close(prepared)
         self.is_open = False
         self.has_lost_connection = not route.database.release()
         if account is not None:
             self.source.run_blocking(lambda: self._report(account))
-        elif prepared is None and self.outbox.has_work and not route.is_in_branch:
-            self.source.run_blocking(self.outbox.abandon)
+        elif prepared is None and self.join.has_work and not route.is_in_branch:
+            self.source.run_blocking(self.join.abandon)
         if prepared is None:
             self.effects.abandon()
         return True
 
     def _report(self, account: str) -> None:
         try:
-            self.outbox.abort(account)
+            self.join.abort(account)
         except NemconError as error:
             if error.reason == "NOT_MINE" and account.startswith("UNSHARED "):
                 self.failure = NemconError("NOT_MINE", f"This call can't ask for a shared session. {OTHER_COORDINATOR}")
@@ -319,17 +319,17 @@ class Scope(JoinedRequest):
             route.others.check_earlier()
             if self.may_have_invited:
                 route.others.check_nested()
-        self.outbox.seal()
+        self.join.seal()
         self.effects.settle()
-        if self.outbox.has_messages:
+        if self.join.has_messages:
             route.before_messages()
-        if self.outbox.has_work:
-            self.source.run_blocking(self.outbox.deliver)
-        if self.outbox.has_work and not route.is_in_branch:
-            self.source.run_blocking(self.outbox.leave)
+        if self.join.has_work:
+            self.source.run_blocking(self.join.deliver)
+        if self.join.has_work and not route.is_in_branch:
+            self.source.run_blocking(self.join.leave)
         route.prepare()
         if route.is_in_branch:
-            self.source.run_blocking(self.outbox.leave)
+            self.source.run_blocking(self.join.leave)
 
     def _account_of_failure(self, route: Route) -> str | None:
         """What the coordinator has to hear before the caller does, if anything."""

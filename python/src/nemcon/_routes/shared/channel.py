@@ -12,7 +12,7 @@ from urllib.request import Request
 from ..._core.client import Branch, _Api
 from ..._core.context import without_context
 from ..._core.values import from_json, to_json
-from ..._effects.outbox import TIMEOUT_S
+from ..._effects.join import TIMEOUT_S
 from ..._errors import NemconError, TransactionAborted
 
 # A statement must not be repeated, so it is never sent on a connection that the server may be closing as idle.

@@ -6,7 +6,7 @@ from functools import partial
 
 from ..._core.client import Branch
 from ..._core.source import NEEDS_SIDECAR, Borrowed, Source
-from ..._effects.outbox import TIMEOUT_S, Outbox
+from ..._effects.join import TIMEOUT_S, Join
 from ..._errors import NemconError
 from ..joining import refusal_of_join
 from .adoption import Adopted, adopt
@@ -22,7 +22,7 @@ OWN_CREATOR = (
 )
 
 
-def open_shared(source: Source, outbox: Outbox, deadline: float, fail: Callable[[NemconError], object]) -> SharedRoute:
+def open_shared(source: Source, join: Join, deadline: float, fail: Callable[[NemconError], object]) -> SharedRoute:
     if not source.can_share:
         detail = (
             f"The calls of this transaction share a database session, which this service can't join. {NEEDS_SIDECAR}"
@@ -30,7 +30,7 @@ def open_shared(source: Source, outbox: Outbox, deadline: float, fail: Callable[
         raise NemconError("TICKET_REFUSED", detail)
     # A refusal for load has to precede the join, or the caller could not repeat its call.
     sample = source.begin_with(partial(Sample, source))
-    branch = source.run_blocking(lambda: _join(source, outbox))
+    branch = source.run_blocking(lambda: _join(source, join))
     isolation = source.options.isolation or sample.isolation
 
     def adopt_sample() -> Adopted:
@@ -51,9 +51,9 @@ def open_shared(source: Source, outbox: Outbox, deadline: float, fail: Callable[
         raise
 
 
-def _join(source: Source, outbox: Outbox) -> Branch:
+def _join(source: Source, join: Join) -> Branch:
     try:
-        branch = outbox.branch(None, TIMEOUT_S)
+        branch = join.branch(None, TIMEOUT_S)
     except NemconError as error:
         raise refusal_of_join(error) from error.__cause__
     if branch.participant != source.participant:

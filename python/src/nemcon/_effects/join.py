@@ -1,4 +1,4 @@
-"""A request's messages until it prepares, and its one join at the coordinator, which `nemcon.join` shares."""
+"""A request's one join at the coordinator, which `nemcon.join` shares, and the messages held until it prepares."""
 
 import json
 import threading
@@ -26,7 +26,7 @@ class _Unsent(NamedTuple):
     sender: Transaction | None
 
 
-class Outbox:
+class Join:
     def __init__(self, effects: Effects, url: str | None, own: Branch | None) -> None:
         """`own` is the service's branch, if the service has begun the transaction."""
         self.ticket = ""
@@ -43,7 +43,8 @@ class Outbox:
         self._lock = threading.Lock()
         self._joining = threading.Lock()
 
-    def add(self, operation: dict[str, Any], participant: str | None, sender: Transaction | None = None) -> None:
+    def hold(self, operation: dict[str, Any], participant: str | None, sender: Transaction | None = None) -> None:
+        """Keeps a message until the request prepares."""
         with self._lock:
             if self._is_sealed:
                 raise NemconError("INVALID_REQUEST", f"The request has ended. {NO_TRANSACTION}")
