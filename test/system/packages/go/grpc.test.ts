@@ -29,7 +29,7 @@ const TABLES = [
 
 async function build(folder: string): Promise<string> {
   const take = pageOf("go/README.md#grpc");
-  writeFileSync(join(folder, "main.go"), programOf("../../system/packages/go/transfer.go", take));
+  writeFileSync(join(folder, "main.go"), programOf("../../../system/packages/go/transfer.go", take));
   for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/node/enlist/packages", file), join(folder, file));
   const script = `go mod edit -replace "nemcon.invalid/nemcon=$CLONE/go"; ${take("go get")} go build -buildvcs=false -o service .`;
   await runIn(folder, ["sh", "-ec", script], { CLONE: root });

@@ -66,7 +66,7 @@ test("it installs from a clone, and from a git server, by the lines of its READM
 
 test.skipIf(isMissing("postgres"))("the README's handler loses no update, and sends receipts of commits", async () => {
   const [folder, take] = [ownFolder(), pageOf("go/README.md#set-up#every-statement-needs-a-context#calls")];
-  writeFileSync(join(folder, "main.go"), programOf("../../system/packages/go/readme.go", take));
+  writeFileSync(join(folder, "main.go"), programOf("../../../system/packages/go/readme.go", take));
   const [command, server] = await Promise.all([buildWithModule(folder), startServer("postgres")]);
   onTestFinished(() => server.close());
   const cluster = await ExternalCluster.start();
@@ -89,7 +89,7 @@ test.skipIf(isMissing("postgres"))("the README's handler loses no update, and se
 
 test.skipIf(isMissing("postgres"))("the README's order takes effect once under its key", async () => {
   const [folder, take] = [ownFolder(), pageOf("go/README.md#beginning-a-transaction")];
-  writeFileSync(join(folder, "main.go"), programOf("../../system/packages/go/readme-caller.go", take));
+  writeFileSync(join(folder, "main.go"), programOf("../../../system/packages/go/readme-caller.go", take));
   const [command, server] = await Promise.all([buildWithModule(folder), startServer("postgres")]);
   onTestFinished(() => server.close());
   const cluster = await ExternalCluster.start();

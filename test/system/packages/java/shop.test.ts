@@ -67,7 +67,7 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
           1,
         )
         .join("");
-    writeFileSync(join(folder, "Shop.java"), programOf("../../system/packages/java/Shop.java", take));
+    writeFileSync(join(folder, "Shop.java"), programOf("../../../system/packages/java/Shop.java", take));
     expect(examples, "examples that do not run").toEqual([]);
     java = await javaOrms(folder, ["-d", ".", "Shop.java"]);
     [places, postgres] = await Promise.all([placesFor(["shop", "stock"]), startServer("postgres"), group.start()]);
