@@ -24,8 +24,13 @@ final class Log
     public static function error(string $text, ?string $transaction = null): void
     {
         $transaction ??= Current::$part?->calls->transaction ?? self::$transaction;
-        $parts = ['nemcon', $transaction, preg_replace('/~[\w-]{22}/', '~...', $text)];
+        $parts = ['nemcon', $transaction, self::withoutSecrets($text)];
         logger()->error(implode(': ', array_filter($parts)));
+    }
+
+    public static function withoutSecrets(string $text): string
+    {
+        return preg_replace('/~[\w-]{22}/', '~...', $text);
     }
 
     /** Laravel carries its context into queued jobs, which do not belong to the transaction. */

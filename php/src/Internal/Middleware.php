@@ -12,6 +12,7 @@ use Nemcon\Laravel\Internal\Queues\HeldQueue;
 use Nemcon\Laravel\Internal\Sessions\AnswerMiddleware;
 use Nemcon\Laravel\Internal\Sessions\SessionHandler;
 use Nemcon\Laravel\Nemcon;
+use Nemcon\Laravel\RequestFailed;
 use Symfony\Component\HttpFoundation\Response;
 
 /**
@@ -23,16 +24,25 @@ final class Middleware
 {
     public const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
 
+    /** The last one, which the response names. */
+    private ?Failure $failure = null;
+
     public function handle(Request $request, Closure $next): Response
     {
-        [Current::$part, Current::$exchange] = [null, new Exchange($request)];
+        [Current::$part, Current::$exchange, $this->failure] = [null, new Exchange($request), null];
         Current::$context = $request->header('Nemcon-Context') ?: 'none';
         $ticket = $request->header('Nemcon-Ticket');
         if ($ticket === null) {
             $isOfTransaction = preg_match('/^([0-9a-f]{32}|unproxied|readonly)$/D', Current::$context);
             return $isOfTransaction ? $this->serveReadOnly($request, $next) : $next($request);
         }
-        $response = Log::during(Run::transactionIn($ticket), fn () => $this->join($request, $next, $ticket));
+        $transaction = Run::transactionIn($ticket);
+        $response = Log::during($transaction, fn () => $this->join($request, $next, $ticket));
+        if ($this->failure) {
+            $detail = Log::withoutSecrets($this->failure->detail());
+            $event = new RequestFailed($this->failure->reason(), $detail, $transaction);
+            rescue(fn () => Nemcon::outside(fn () => event($event)));
+        }
         $response->headers->set('Nemcon-Library', 'nemcon-laravel/' . Nemcon::VERSION);
         return $response;
     }
@@ -139,7 +149,7 @@ final class Middleware
 
     private function failed(int $status, Failure $failure): Response
     {
-        $why = $failure->getMessage();
+        [$this->failure, $why] = [$failure, $failure->getMessage()];
         Log::error("A request with a ticket is rolled back: $why");
         return new Response('', $status, ['Nemcon-Failure' => substr(preg_replace('/[^ -~]/', '?', $why), 0, 300)]);
     }

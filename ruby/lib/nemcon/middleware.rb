@@ -15,7 +15,8 @@ module Nemcon
                   "--call port of the caller's sidecar, or give it the context none.")
     end
 
-    def self.failed(status, failure, transaction = Nemcon.transaction_id)
+    def self.failed(env, status, failure, transaction = Nemcon.transaction_id)
+      env["nemcon.failure"] = failure
       Log.error("A request with a ticket is rolled back: #{failure.message}", transaction)
       [status, { "nemcon-failure" => failure.message.b.gsub(/[^ -~]/n, "?")[0, 300] }, []]
     end
@@ -35,16 +36,16 @@ module Nemcon
 
     # A call with the context of a transaction gets its ticket from the caller's proxy. Without one it may only read.
     def serve_read_only(request, env)
-      return failed(500, Middleware.bypassed_proxy) unless SAFE_METHODS.include?(env["REQUEST_METHOD"])
+      return failed(env, 500, Middleware.bypassed_proxy) unless SAFE_METHODS.include?(env["REQUEST_METHOD"])
 
       request.context = Request::READ_ONLY
       response = serve_plain(request, env)
       return response unless request.refused_write?
 
       response.last.close
-      failed(500, Middleware.bypassed_proxy)
+      failed(env, 500, Middleware.bypassed_proxy)
     rescue StandardError
-      request.refused_write? ? failed(500, Middleware.bypassed_proxy) : raise
+      request.refused_write? ? failed(env, 500, Middleware.bypassed_proxy) : raise
     end
 
     # The request lasts until the server closes its body, since a streamed body may call services.
@@ -57,14 +58,14 @@ module Nemcon
 
     def join(request, env)
       unless env["HTTP_NEMCON_TICKET"].b.match?(/\A[\w.-]+~[\w-]{22}\z/)
-        return failed(400, Failure.new("TICKET_REFUSED", "This is no ticket."))
+        return failed(env, 400, Failure.new("TICKET_REFUSED", "This is no ticket."))
       end
 
       request.context = Request::UNPROXIED if [Request::NO_CONTEXT, ""].include?(request.context)
       request.part = env["nemcon.part"] = Part.for(env)
       request.part.run { @app.call(env) }
     rescue Failure => e
-      failed(500, e)
+      failed(env, 500, e)
     end
 
     def failed(...) = Middleware.failed(...)
@@ -101,17 +102,18 @@ module Nemcon
     def answer_ticket(env)
       status, headers, body = env["HTTP_NEMCON_TICKET"] == "probe" ? refuse_probe : @app.call(env)
       part = env["nemcon.part"]
-      status, headers, body = after_calls(part, status, headers, body) if part
+      status, headers, body = after_calls(env, part, status, headers, body) if part
+      Log.publish(env["nemcon.failure"], Run.transaction_in(env["HTTP_NEMCON_TICKET"])) if env["nemcon.failure"]
       part&.note_status(status.to_i)
       own = { "nemcon-library" => LIBRARY, "nemcon-rollback" => part&.rollback_header(status.to_i) }
       [status, headers.merge({ **own, "nemcon-once" => part&.lasting_call }.compact), body]
     end
 
-    def after_calls(part, status, headers, body)
+    def after_calls(env, part, status, headers, body)
       failure, is_own = part.report_calls(status.to_i)
       return [status, headers, body] unless failure
 
-      failed = Middleware.failed(500, failure, part.transaction_id)
+      failed = Middleware.failed(env, 500, failure, part.transaction_id)
       return [status, headers.merge(failed[1]), body] if is_own
 
       body.close if body.respond_to?(:close)

@@ -1,6 +1,7 @@
 package shop;
 
 import invalid.nemcon.Nemcon;
+import invalid.nemcon.RequestFailedEvent;
 import jakarta.persistence.*;
 import jakarta.servlet.ServletResponse;
 import jakarta.servlet.ServletResponseWrapper;
@@ -37,6 +38,7 @@ import org.springframework.cache.transaction.TransactionAwareCacheDecorator;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.event.EventListener;
 import org.springframework.context.i18n.LocaleContextHolder;
 import org.springframework.core.annotation.Order;
 import org.springframework.core.task.TaskDecorator;
@@ -65,6 +67,7 @@ import org.springframework.web.service.registry.ImportHttpServices;
 @ImportHttpServices(Shop.Stock.class)
 public class Shop {
   static final List<String> LOG = new CopyOnWriteArrayList<>();
+  static final List<RequestFailedEvent> FAILURES = new CopyOnWriteArrayList<>();
   static final ThreadLocal<String> TENANT = new ThreadLocal<>();
   static final ReentrantLock LOCK = new ReentrantLock();
   static ApplicationContext context;
@@ -285,6 +288,19 @@ public class Shop {
   @GetMapping("/log")
   String log() {
     return String.join(", ", LOG);
+  }
+
+  @EventListener
+  void noteFailure(RequestFailedEvent event) {
+    FAILURES.add(event);
+    throw new IllegalStateException("The listener has failed.");
+  }
+
+  @DeleteMapping("/failures")
+  String takeFailures() {
+    var text = FAILURES.toString();
+    FAILURES.clear();
+    return text;
   }
 
   /** A long page, which the server may compress. */

@@ -300,6 +300,21 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
       ]);
     });
 
+    test("a failure is published once, and a listener that throws changes nothing", async () => {
+      const take = async () => (await fetch(`${shop.origin}/failures`, { method: "DELETE" })).text();
+      await take();
+      await post(`${shop.origin}/orders/batch?then=answer`, { "Nemcon-Ticket": "probe" });
+      await expectState("/orders/listener?then=answer", 200, "a reserved|");
+      await reset();
+      const { response, transaction } = await undecided("left-open");
+      const detail = /^INVALID_REQUEST (.*left open.*)/.exec(response.headers.get("Nemcon-Failure")!)?.[1];
+      expect([response.status, (await transaction.commit()).kind, await take()]).toEqual([
+        500,
+        "aborted",
+        `[RequestFailedEvent[reason=INVALID_REQUEST, detail=${detail}, transaction=${transaction.id}]]`,
+      ]);
+    });
+
     test.for(["table-ids", "table-ids-first"])("%s: an abort never frees the ids of a TABLE generator", async (way) => {
       const read = async (query: string) => Number((await postgres.sql("shop", query))[0]![0]);
       const lastId = "SELECT coalesce(max(last), 0) FROM ids";

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { sharedPartsSite } from "../../../contract/parts.ts";
 import { RESET } from "../../../contract/serial.ts";
+import { expectOneEventForEachFailure } from "../../../node/enlist/frameworks/failure-event.ts";
 import { sendJoined } from "../../../node/enlist/frameworks/joined.ts";
 import {
   CREATE_LARAVEL_PROJECT,
@@ -59,6 +60,18 @@ describe.skipIf(isFrameworkMissing("laravel"))("the package for Laravel", () => 
     const step = String.raw`EVAL return Nemcon\Laravel\Nemcon::context();`;
     const { body } = await sendJoined(site(), application, [step, `OUTSIDE ${step}`]);
     expect(JSON.parse(body).answers).toEqual([{ value: "unproxied" }, { value: "none" }]);
+  });
+
+  test("publishes a failure once, and a listener that throws changes nothing", async () => {
+    const listener = String.raw`<?php app('events')->listen(function (Nemcon\Laravel\RequestFailed $event) {
+      logger("heard $event->reason|$event->detail|$event->transactionId|" . Nemcon\Laravel\Nemcon::context());
+      throw new Error('The listener has failed.');
+    });`;
+    const application = await startApplication("laravel", site().file, site().url, {
+      files: { "routes/listener.php": listener },
+    });
+    onTestFinished(async () => void (await application.close()));
+    await expectOneEventForEachFailure(site(), application);
   });
 
   test("runs the README's route, and writes to a database that the setting names", async () => {

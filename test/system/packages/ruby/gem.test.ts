@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { sharedPartsSite } from "../../../contract/parts.ts";
 import { RESET } from "../../../contract/serial.ts";
+import { expectOneEventForEachFailure } from "../../../node/enlist/frameworks/failure-event.ts";
 import { sendJoined } from "../../../node/enlist/frameworks/joined.ts";
 import { isFrameworkMissing, startApplication } from "../../../node/enlist/frameworks/launch.ts";
 import { pageOf } from "../../manual/page.ts";
@@ -42,6 +43,18 @@ describe.skipIf(isFrameworkMissing("rails"))("the gem", () => {
         bundle install --quiet && ruby -W0 -rbundler -e 'Bundler.require; puts "loaded #{Nemcon::VERSION}"')`);
       expect(printed).toMatch(/^loaded \d+\.\d+\.\d+$/m);
     }
+  });
+
+  test("publishes a failure once, and a listener that throws changes nothing", async () => {
+    const listener = `ActiveSupport::Notifications.subscribe("request_failed.nemcon") do |event|
+      Rails.logger.error("heard #{event.payload.values_at(:reason, :detail, :transaction_id).join("|")}|#{Nemcon.context}")
+      raise "The listener has failed."
+    end`;
+    const application = await startApplication("rails", site().file, site().url, {
+      files: { "config/initializers/listener.rb": listener },
+    });
+    onTestFinished(async () => void (await application.close()));
+    await expectOneEventForEachFailure(site(), application);
   });
 
   test("runs the README's controller, and writes to a database that the setting names", async () => {

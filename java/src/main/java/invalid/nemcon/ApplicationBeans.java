@@ -7,6 +7,7 @@ import javax.sql.DataSource;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.core.task.TaskDecorator;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 
@@ -18,13 +19,15 @@ final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSing
 
   private final Settings settings;
   private final ListableBeanFactory beans;
+  private final ApplicationEventPublisher events;
   private volatile JoiningDataSource dataSource;
   private volatile Set<String> cachedTables;
   private volatile ThreadLocals threadLocals;
 
-  ApplicationBeans(Settings settings, ListableBeanFactory beans) {
+  ApplicationBeans(Settings settings, ListableBeanFactory beans, ApplicationEventPublisher events) {
     this.settings = settings;
     this.beans = beans;
+    this.events = events;
   }
 
   @Override
@@ -64,6 +67,10 @@ final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSing
 
   Settings settings() {
     return settings;
+  }
+
+  ApplicationEventPublisher events() {
+    return events;
   }
 
   StoredResults results() {

@@ -31,6 +31,11 @@ record Failure(int status, String text) {
     return of("OPERATION_FAILED", "The request failed with " + name + ".");
   }
 
+  RequestFailedEvent toEvent(String transaction) {
+    var fields = text.replaceAll("~[\\w-]{22}", "~...").split(" ", 2);
+    return new RequestFailedEvent(fields[0], fields.length == 2 ? fields[1] : "", transaction);
+  }
+
   String header() {
     var printable = text.replaceAll("[^ -~]", "?");
     return printable.substring(0, Math.min(printable.length(), MAX_HEADER_LENGTH));

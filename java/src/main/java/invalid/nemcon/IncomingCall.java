@@ -126,13 +126,16 @@ final class IncomingCall {
   }
 
   /**
-   * Returns nemcon's headers for the answer.
+   * Returns nemcon's headers for the answer, and publishes the failure that they name.
    *
    * @param ofCalls the result of {@link #reportCalls}
    */
-  Map<String, String> headers(int status, Failure ofCalls) {
+  Map<String, String> conclude(int status, Failure ofCalls) {
     var part = joined.part();
     var failure = part.failure() == null ? ofCalls : part.failure();
+    if (failure != null) {
+      publish(failure.toEvent(part.transaction()));
+    }
     var headers = new HashMap<>(Map.of("Nemcon-Library", LIBRARY));
     var source = part.source();
     headers.compute("Nemcon-Connections", (_, _) -> source == null ? null : source.poolSize());
@@ -149,6 +152,15 @@ final class IncomingCall {
     var effects = joined.part().effects();
     var sidecar = new Sidecar(application.settings().server());
     return effects.isEmpty() ? null : effects.announce(sidecar, joined.context());
+  }
+
+  /** A listener works outside the transaction, and can't change the answer. */
+  private void publish(RequestFailedEvent event) {
+    try {
+      Scope.OUTSIDE.run(() -> application.events().publishEvent(event));
+    } catch (Exception | Error error) {
+      LOG.error("A listener of " + event + " has failed.", error);
+    }
   }
 
   private boolean hasContext() {

@@ -141,7 +141,7 @@ final class Middleware implements ServletRequestListener {
       answer(response, failure);
     }
     var status = failure == null ? held.getStatus() : failure.status();
-    call.headers(status, ofCalls).forEach(response::setHeader);
+    call.conclude(status, ofCalls).forEach(response::setHeader);
     var effects = call.announceEffects();
     if (effects != null) {
       runAfterResponse(request, response, status, effects);

@@ -11,6 +11,7 @@ import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Lazy;
@@ -32,8 +33,8 @@ public final class NemconAutoConfiguration {
 
   @Bean
   static ApplicationBeans nemconApplicationBeans(
-      Environment environment, ListableBeanFactory beans) {
-    return new ApplicationBeans(Settings.of(environment), beans);
+      Environment environment, ListableBeanFactory beans, ApplicationEventPublisher events) {
+    return new ApplicationBeans(Settings.of(environment), beans, events);
   }
 
   @Bean

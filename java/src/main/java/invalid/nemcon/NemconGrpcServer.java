@@ -101,7 +101,7 @@ public final class NemconGrpcServer implements ServerInterceptor {
       incoming.run(scope -> scope.call(() -> handle(held, part)));
       var status = Grpc.statusOf(held.status);
       var trailers =
-          Grpc.with(held.trailers, incoming.headers(status, incoming.reportCalls(status)));
+          Grpc.with(held.trailers, incoming.conclude(status, incoming.reportCalls(status)));
       var effects = incoming.announceEffects();
       var lateEffects = effects == null ? null : lateWork.counted(effects);
       try {

@@ -20,6 +20,14 @@ class FailureTest {
   }
 
   @Test
+  void keepsATicketsSecretOutOfItsEvent() {
+    var failure = Failure.of("CONFLICT", "id~" + "s".repeat(22) + " is used.");
+    assertEquals(
+        new RequestFailedEvent("CONFLICT", "id~... is used.", "id"), failure.toEvent("id"));
+    assertEquals("", new Failure(500, "TIMEOUT").toEvent("id").detail());
+  }
+
+  @Test
   void keepsItsTextWithinOneShortHeader() {
     var header = Failure.of("CONFLICT", "a\r\nSet-Cookie: ä" + "x".repeat(400)).header();
     assertEquals("CONFLICT a??Set-Cookie: ?x", header.substring(0, 26));
