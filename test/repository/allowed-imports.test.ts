@@ -22,7 +22,7 @@ test("Python's imports point one way, and a planted cycle is found", () => {
   const files = globSync("python/src/**/*.py", { cwd: root }).map((file) => file.replaceAll("\\", "/"));
   const sources = new Map(files.map((file) => [file, readFileSync(new URL(file, root), "utf8")]));
   expect(pythonViolations(sources)).toEqual([]);
-  sources.set("python/src/nemcon/_core/context.py", "    from .._effects import outbox");
+  sources.set("python/src/nemcon/_core/context.py", "    from .._effects import join");
   expect(pythonViolations(sources).join()).toMatch(/higher folder.*cycle/);
 });
 

@@ -85,7 +85,7 @@ async function openTopic(folder: string, address: string) {
 
 async function startAll() {
   const [folder, take] = [ownFolder(), pageOf("java/README.md#beginning-a-transaction")];
-  writeFileSync(join(folder, "Listener.java"), programOf("../../soak/services/Listener.java", take));
+  writeFileSync(join(folder, "Listener.java"), programOf("../../../soak/services/Listener.java", take));
   const [java, postgres, kafka, [port, stockPort]] = await Promise.all([
     javaOrms(folder, ["-parameters", "-d", ".", "Listener.java"], true, "boot-kafka"),
     startServer("postgres"),

@@ -32,7 +32,7 @@ export class Terminal {
       "node_modules/nemcon/package.json",
       '{ "type": "module", "exports": { ".": "./index.js", "./orm": "./orm.js" } }',
     );
-    this.write("node_modules/nemcon/orm.js", `export * from "${new URL("../orm/index.ts", library).href}";`);
+    this.write("node_modules/nemcon/orm.js", `export * from "${new URL("../enlist/index.ts", library).href}";`);
     this.write("node_modules/nemcon/index.js", `export * from "${library}";`);
     // With --json a server says in a known form that it is ready.
     const more = `case $1 in coordinator|participant|acceptor|serve) set -- "$@" --json;; dev) set -- "$@" --json --port 0;; esac`;
