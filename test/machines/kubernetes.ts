@@ -181,12 +181,20 @@ await noOrderFails(
   "proxy",
 );
 
+/** A stopping pod finishes the commits that it has decided, so an orphan here has committed nowhere. The judge checks that. */
+async function restore(): Promise<void> {
+  await run(page("pg_restore"));
+  await settled();
+  await until("curl --silent --fail orders.shop.svc:3000/readyz stock.shop.svc:3000/readyz");
+  const listed = await run(page("exec deployment/nemcon -- nemcon operator in-doubt"));
+  for (const gid of listed.match(/(?<= orphaned .*)nc1:[^\s,]+/g) ?? []) {
+    const database = await run(`psql $PG/postgres -Atc "SELECT database FROM pg_prepared_xacts WHERE gid = '${gid}'"`);
+    if (database !== "") await run(`psql $PG/${database} -c "ROLLBACK PREPARED '${gid}'"`);
+  }
+}
+
 await test("orders go on after the restore drill", async (context) => {
   await run(`${KUBECTL} delete deployment/front; pg_dump $PG/journal --format custom --file journal.dump`);
-  const restore = async (): Promise<void> => {
-    await run(page("pg_restore"));
-    await settled();
-  };
   // A restore forgets the keys that are newer than the backup.
   report(context, await ordersDuring(restore, "orders", false));
 });
@@ -227,12 +235,14 @@ await test("orders go on while acceptors are added, and one that has lost its fi
 await test("orders go on after a restore beside acceptors, and without them again", async (context) => {
   await run("pg_dump $PG/journal --format custom --file journal.dump");
   const events = async (): Promise<void> => {
-    await run(page("pg_restore"));
+    await restore();
     await expectProtocol("paxos-commit");
     assert.match((await attempt(`${UPGRADE} --set-json 'acceptors.names=[]'`)).printed, /Keep most of the acceptors/);
     await run(page("protocol-default"));
     await settled();
-    await run(`${KUBECTL} exec deployment/nemcon -- nemcon operator in-doubt; ${page("delete statefulset")}`);
+    const inDoubt = `${KUBECTL} exec deployment/nemcon -- nemcon operator in-doubt`;
+    await until(`${inDoubt} | grep "No transaction waits.*acceptor-d"`);
+    await run(page("delete statefulset"));
     await expectProtocol("2pc");
   };
   report(context, await ordersDuring(events, "orders", false));

@@ -87,6 +87,7 @@ export class Dialer {
 /** In messages of OpenSSL and Node.js. */
 const TLS_TROUBLE = /certificate|altnames|tls alert/i;
 
+const ALL_ADDRESSES = /^(0\.0\.0\.0|\[::\]):/;
 const NO_NODE =
   "does not answer like a server of nemcon. Check the address; a proxy between servers has to pass TCP on as it is (docs/operate/deployment.md).";
 
@@ -193,7 +194,8 @@ class Attempt {
     // In this order, since the server takes no ping before this hello.
     this.link?.write({ hello: helloOf(identity) });
     this.link?.admit();
-    this.opened(peer, version);
+    // Nobody else can reach a peer at "all addresses", and an operator's command asks it at the address that this node tells.
+    this.opened(ALL_ADDRESSES.test(peer.address) ? { ...peer, address: this.address } : peer, version);
   }
 
   private opened(peer: PeerIdentity, version: number): void {

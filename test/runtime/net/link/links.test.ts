@@ -57,6 +57,11 @@ test("both sides know each other by name, role and address", async () => {
   expect(c.links.peers()).toMatchObject([{ node: "p1", role: "participant", up: true, shed: 0 }]);
 });
 
+test.each(["0.0.0.0:9", "[::]:9"])("a peer that listens on %s is known by the address that was dialed", async (all) => {
+  const { p, address } = await linked(coordinator("c1", { address: all }));
+  expect(p.links.peers()).toMatchObject([{ node: "c1", address }]);
+});
+
 test("a large frame arrives whole", async () => {
   const { c, p } = await linked();
   const result = Buffer.alloc(9 * 1024 * 1024, 7);
