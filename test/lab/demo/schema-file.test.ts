@@ -43,7 +43,7 @@ test("another encoding is tolerated in a comment, and in no row", () => {
   const latin1 = (sql: string): Buffer => Buffer.from(sql, "latin1");
   expect(rowsAfter(latin1("-- für\nCREATE TABLE t(x);"), "SELECT * FROM t")).toEqual([]);
   expect(() => rowsAfter(latin1("CREATE TABLE t(x);\nINSERT INTO t VALUES ('-- ü');"), "")).toThrow(
-    "line 2, column 27",
+    "line 2: this is not UTF-8",
   );
 });
 

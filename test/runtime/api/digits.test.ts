@@ -98,7 +98,7 @@ test("any JSON keeps its numbers and strings", async () => {
   const { send, read } = topic();
   const ways: readonly ((json: string) => string | Promise<string>)[] = [
     (json) => send(json).then(read),
-    (json) => send(json, "utf16le").then(read),
+    (json) => send(`\uFEFF${json}`, "utf16le").then(read),
     (json) => readMessage(json, "--send"),
     (json) => readCommit(`{"value":${json}}`, "the body").value,
     (json) => parameterToJsonText((readParameters(`[{"json":${json}}]`, "") as ParameterValue[])[0] ?? null),
@@ -150,7 +150,7 @@ test("an application's results keep their digits", async () => {
 
 test("of an application's answer, what is taken must be valid text", async () => {
   const vote = answered('{"vote":"yes","results":[{"a":"ü"}]}', "latin1").request("prepare", {}, voteAnswer, signal);
-  await expect(vote).rejects.toThrow("line 1, column 32: this is not UTF-8");
+  await expect(vote).rejects.toThrow("line 1: this is not UTF-8");
   const end = answered('{"outcome":"aborted","why":"ü"}', "latin1").request("commit", {}, endAnswer, signal);
   expect(await end).toEqual({ outcome: "aborted" });
 });

@@ -21,9 +21,7 @@ const TEXT = "name: Müller 😀 \uFFFD\r\n";
 test.each([
   ["UTF-8", Buffer.from(TEXT)],
   ["UTF-8 with a mark", Buffer.from(`\uFEFF${TEXT}`)],
-  ["UTF-16LE", Buffer.from(TEXT, "utf16le")],
   ["UTF-16LE with a mark", Buffer.from(`\uFEFF${TEXT}`, "utf16le")],
-  ["UTF-16BE", Buffer.from(TEXT, "utf16le").swap16()],
   ["UTF-16BE with a mark", Buffer.from(`\uFEFF${TEXT}`, "utf16le").swap16()],
 ])("%s is read, also under the charset that HTTP libraries declare by default", (_, bytes) => {
   expect([decodeText(bytes), decodeText(bytes, { charset: "ISO-8859-1" })]).toEqual([TEXT, TEXT]);
@@ -33,16 +31,19 @@ test.each([
   ["application/json; charset=ISO-8859-1", "M\xFCller", "Müller"],
   ['application/json;Charset="windows-1252"', "5 \x80", "5 €"],
   ["application/json; charset=Shift_JIS", "a\x93\xFA", "a日"],
+  ["application/json; charset=UTF-16BE", "\0M\0\xFC", "Mü"],
   ["application/json; charset=utf8mb4", "M\xC3\xBCller", "Müller"],
 ])("a body of %s is decoded", (type, bytes, text) => {
   expect(decodeText(Buffer.from(bytes, "latin1"), { charset: charsetOf(type) })).toBe(text);
 });
 
 test.each([
-  ["a\r\nb: M\xFCller", "line 2, column 5: this is not UTF-8"],
-  ["ab\xC3", "line 1, column 3: this is not UTF-8"],
-  ["\xFF\xFEa\0\0\xD8b\0", "line 1, column 2: this is not UTF-16LE"],
+  ["a\r\nb: M\xFCller", "line 2: this is not UTF-8"],
+  ["ab\xC3", "line 1: this is not UTF-8"],
+  ["\xFF\xFEa\0\0\xD8b\0", "line 1: this is not UTF-16LE"],
   ["\xFF\xFE\0\0a\0\0\0", "UTF-32"],
+  ["a\0b\0", "UTF-16 without a byte order mark"],
+  ["\0a\0b", "UTF-16 without a byte order mark"],
 ])("bytes that are not valid are refused with their place: %j", (bytes, message) => {
   expect(() => decodeText(Buffer.from(bytes, "latin1"))).toThrow(message);
 });
@@ -53,7 +54,7 @@ test("a CR ends lines only in a file without LF", () => {
 
 test("another encoding is tolerated in a comment of YAML, and in no value", () => {
   expect(yamlContentOf(saved("a: 1 # für\n", "latin1"))).toEqual({ a: 1 });
-  expect(() => yamlContentOf(saved('a: "1 # für"\n', "latin1"))).toThrow("line 1, column 10");
+  expect(() => yamlContentOf(saved('a: "1 # für"\n', "latin1"))).toThrow("line 1");
 });
 
 test.each(["token: s3cret: x", "token: *s3cret", "token: |s3cret", 'token: "a" s3cret', "token: [s3cret"])(
