@@ -1,4 +1,4 @@
-/** Inputs other than messages, for an id without a state. Used by every machine except coordinators. */
+/** Inputs other than messages, for an id without a state. Coordinators answer their callers themselves. */
 
 import { unreachable, type Input, type Step } from "./machine.ts";
 

@@ -5,6 +5,7 @@ import type {
   Input,
   Machine,
   Message,
+  NoStateReason,
   ParticipantRecord,
   Step,
   TransactionId,
@@ -17,6 +18,8 @@ import type { Bug } from "./bug.ts";
 
 type CoordinatorMachine = Machine<unknown, CoordinatorRecord>;
 type ParticipantMachine = Machine<unknown, ParticipantRecord>;
+
+const oneShotUnderPresumedCommit: ParticipantMachine = participantBy({ ...presumedCommit, oneShot: true });
 
 export const twoPhaseBugs: readonly Bug[] = [
   {
@@ -63,13 +66,7 @@ export const twoPhaseBugs: readonly Bug[] = [
     what: "a tombstone is forgotten when ABORT finds nothing",
     protocol: "2pc",
     machines: {
-      participant: (machine) => ({
-        ...machine,
-        stepWithoutState: (env, id, absence, input) => {
-          const step = machine.stepWithoutState(env, id, absence, input);
-          return isMessage(input, "decision") ? { state: step.state, ignored: "late-decision" } : step;
-        },
-      }),
+      participant: answering("decision", ({ state }) => ({ state, ignored: "late-decision" })),
     },
     seenBy: ["refinement"],
   },
@@ -78,14 +75,7 @@ export const twoPhaseBugs: readonly Bug[] = [
     what: "the fence of RESOLVE_1P is not written",
     protocol: "2pc",
     machines: {
-      participant: (machine) => ({
-        ...machine,
-        stepWithoutState: (env, id, absence, input) => {
-          const step = machine.stepWithoutState(env, id, absence, input);
-          if (!isMessage(input, "resolve-one-phase")) return step;
-          return { state: null, sends: step.sends ?? [] };
-        },
-      }),
+      participant: answering("resolve-one-phase", ({ sends = [] }) => ({ state: null, sends })),
     },
     seenBy: ["agreement"],
   },
@@ -150,17 +140,10 @@ export const twoPhaseBugs: readonly Bug[] = [
     what: "silence is taken for a commit",
     protocol: "2pc",
     machines: {
-      coordinator: (machine) => ({
-        ...machine,
-        stepWithoutState: (env, id, absence, input) => {
-          const step = machine.stepWithoutState(env, id, absence, input);
-          if (!isMessage(input, "inquire")) return step;
-          return {
-            ...step,
-            sends: (step.sends ?? []).map(({ to }) => ({ to, body: { kind: "decision", decision: "commit" } })),
-          };
-        },
-      }),
+      coordinator: answering("inquire", (step) => ({
+        ...step,
+        sends: (step.sends ?? []).map(({ to }) => ({ to, body: { kind: "decision", decision: "commit" } })),
+      })),
     },
     seenBy: ["agreement"],
   },
@@ -240,16 +223,10 @@ export const twoPhaseBugs: readonly Bug[] = [
     machines: {
       as: { oneShot: true },
       coordinator: forgetful,
-      participant: () => {
-        const machine = participantBy({ ...presumedCommit, oneShot: true });
-        return {
-          ...machine,
-          stepWithoutState: (env, id, absence, input) => {
-            const step = machine.stepWithoutState(env, id, absence, input);
-            return isMessage(input, "decision") ? { state: step.state, sends: step.sends ?? [] } : step;
-          },
-        };
-      },
+      participant: () =>
+        answering<ParticipantRecord>("decision", ({ state, sends = [] }) => ({ state, sends }))(
+          oneShotUnderPresumedCommit,
+        ),
     },
     seenBy: ["agreement"],
   },
@@ -260,14 +237,10 @@ export const twoPhaseBugs: readonly Bug[] = [
     machines: {
       as: { oneShot: true },
       coordinator: forgetful,
-      participant: () => {
-        const machine = participantBy({ ...presumedCommit, oneShot: true });
-        return {
-          ...machine,
-          stepWithoutState: (env, id, absence, input) =>
-            machine.stepWithoutState(env, id, isMessage(input, "prepare") ? { kind: "fresh" } : absence, input),
-        };
-      },
+      participant: () =>
+        mistaking(oneShotUnderPresumedCommit, (absence, input) =>
+          isMessage(input, "prepare") ? { kind: "fresh" } : absence,
+        ),
     },
     seenBy: ["agreement"],
   },
@@ -309,18 +282,12 @@ export const twoPhaseBugs: readonly Bug[] = [
     what: "a peer that is asked and knows nothing says ABORT, whatever it has forgotten",
     protocol: "2pc",
     machines: {
-      participant: (machine) => ({
-        ...machine,
-        stepWithoutState: (env, id, absence, input) =>
-          machine.stepWithoutState(
-            env,
-            id,
-            isMessage(input, "decision-request") && absence.kind !== "fresh"
-              ? { kind: "fresh", sinceStart: true }
-              : absence,
-            input,
-          ),
-      }),
+      participant: (machine) =>
+        mistaking(machine, (absence, input) =>
+          isMessage(input, "decision-request") && absence.kind !== "fresh"
+            ? { kind: "fresh", sinceStart: true }
+            : absence,
+        ),
     },
     seenBy: ["agreement"],
   },
@@ -328,26 +295,37 @@ export const twoPhaseBugs: readonly Bug[] = [
 
 /** A coordinator as in many textbooks, which keeps nothing about an abort. */
 function forgetful(machine: CoordinatorMachine): CoordinatorMachine {
-  return {
-    ...machine,
-    stepWithoutState: (env, id, absence, input) =>
-      machine.stepWithoutState(
-        env,
-        id,
-        isMessage(input, "inquire") && absence.kind === "closed" && absence.closed.outcome === "aborted"
-          ? { kind: "lost" }
-          : absence,
-        input,
-      ),
-  };
+  return mistaking(machine, (absence, input) =>
+    isMessage(input, "inquire") && absence.kind === "closed" && absence.closed.outcome === "aborted"
+      ? { kind: "lost" }
+      : absence,
+  );
 }
 
 function acceptingAgain(machine: CoordinatorMachine): CoordinatorMachine {
+  return mistaking(machine, (absence, input) => (input.kind === "start" ? { kind: "fresh" } : absence));
+}
+
+/** A machine that takes another reason for having no state. */
+function mistaking<R>(
+  machine: Machine<unknown, R>,
+  taken: (absence: NoStateReason, input: Input) => NoStateReason,
+): Machine<unknown, R> {
   return {
     ...machine,
-    stepWithoutState: (env, id, absence, input) =>
-      machine.stepWithoutState(env, id, input.kind === "start" ? { kind: "fresh" } : absence, input),
+    stepWithoutState: (env, id, absence, input) => machine.stepWithoutState(env, id, taken(absence, input), input),
   };
+}
+
+/** Changes how a machine without a state answers one kind of message. */
+function answering<R>(kind: Message["kind"], change: (step: Step<unknown, R>) => Step<unknown, R>) {
+  return (machine: Machine<unknown, R>): Machine<unknown, R> => ({
+    ...machine,
+    stepWithoutState: (env, id, absence, input) => {
+      const step = machine.stepWithoutState(env, id, absence, input);
+      return isMessage(input, kind) ? change(step) : step;
+    },
+  });
 }
 
 /** Each branch prepares as soon as its first item of work is done. */

@@ -38,6 +38,7 @@ import {
   type NodeId,
   type TransactionId,
 } from "../transaction.ts";
+import { withoutState } from "../without-state.ts";
 import {
   type State,
   type CoordinatorStep,
@@ -324,15 +325,8 @@ function machine(fast: boolean): Machine<State, CoordinatorRecord> {
         return { state: null, effects: [answered(input.reply, absence)] };
       case "message":
         return absentMessage(env, id, absence, input.from, input.body);
-      case "timeout":
-        return { state: null, ignored: "late-timeout" };
-      case "suspicion":
-      case "closed":
-        return { state: null, ignored: "nothing-to-do" };
-      case "resource":
-        return { state: null, ignored: "late-resource-result" };
       default:
-        return unreachable(input);
+        return withoutState(input);
     }
   }
 

@@ -10,6 +10,7 @@ import type { Env, Input, ReplyId } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { NoStateReason, OutcomeRow, Decision, NodeId } from "../transaction.ts";
+import { withoutState } from "../without-state.ts";
 import { acknowledgement, type CoordinatorStep } from "./coordinator-state.ts";
 import { report } from "./termination.ts";
 
@@ -25,15 +26,8 @@ export function stepWithoutState(env: Env, absence: NoStateReason, input: Input)
       return answered(input.reply, absence);
     case "message":
       return absentMessage(env, absence, input.from, input.body);
-    case "timeout":
-      return { state: null, ignored: "late-timeout" };
-    case "suspicion":
-    case "closed":
-      return { state: null, ignored: "nothing-to-do" };
-    case "resource":
-      return { state: null, ignored: "late-resource-result" };
     default:
-      return unreachable(input);
+      return withoutState(input);
   }
 }
 

@@ -8,6 +8,7 @@ import type { Input, ReplyId } from "../machine.ts";
 import { unreachable } from "../machine.ts";
 import type { Message } from "../message.ts";
 import type { NoStateReason, Decision, NodeId } from "../transaction.ts";
+import { withoutState } from "../without-state.ts";
 import type { CoordinatorStep } from "./coordinator-state.ts";
 import { lookedAfter, reported } from "../heuristic-coordinator.ts";
 import type { Presumption } from "./presumption.ts";
@@ -23,15 +24,8 @@ export function stepWithoutState(rules: Presumption, absence: NoStateReason, inp
       return input.reply === null ? { state: null, ignored: "already-decided" } : answered(input.reply, absence);
     case "message":
       return absentMessage(rules, absence, input.from, input.body);
-    case "timeout":
-      return { state: null, ignored: "late-timeout" };
-    case "suspicion":
-    case "closed":
-      return { state: null, ignored: "nothing-to-do" };
-    case "resource":
-      return { state: null, ignored: "late-resource-result" };
     default:
-      return unreachable(input);
+      return withoutState(input);
   }
 }
 
