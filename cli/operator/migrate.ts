@@ -107,8 +107,8 @@ function explain(obstacle: MigrationObstacle): { readonly cause: string; readonl
       return { cause: "another program holds the write lock", advice: "End its transaction, or raise --timeout-ms." };
     case "ungated":
       return {
-        cause: "the participant is still starting, or is older than 0.21.0 and can't stop its votes",
-        advice: "Upgrade or stop an older participant, and try again.",
+        cause: "the participant is still starting",
+        advice: "Try again when it serves.",
       };
     case "prepared":
       return {

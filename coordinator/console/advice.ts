@@ -42,15 +42,10 @@ export function decisionIn(
     : { decision: "commit", proof: `The database of ${committed.at.service} has committed it` };
 }
 
-/**
- * Whether a participant would end its branch this way. It commits no convoy whose members may run again. Before 0.10.1 it
- * reports only a restore of the coordinator, by `replacedBy`.
- */
+/** Whether a participant would end its branch this way. It commits no convoy whose members may run again. */
 function accepts(branch: Sighting, decision: Decision): boolean {
   if (branch.wasCommitted) return decision === "commit";
-  return (
-    decision === "abort" || !branch.isConvoy || branch.hasOutlivedCoordinator || Boolean(branch.waiting?.replacedBy)
-  );
+  return decision === "abort" || !branch.isConvoy || branch.hasOutlivedCoordinator;
 }
 
 export function inDoubtOf(sightings: readonly Sighting[]): Sighting[] {

@@ -33,11 +33,6 @@ test.each<[string, Sighting[], string[]]>([
     [seen("a", "in-doubt", { isConvoy: true, hasOutlivedCoordinator: true })],
     both,
   ],
-  [
-    "both ends for a convoy whose coordinator was restored",
-    [seen("a", "in-doubt", { isConvoy: true, waiting: { state: "in-doubt", replacedBy: "c2" } })],
-    both,
-  ],
   ["only commit, if a database has committed", [inDoubt, committedAtB], ["Commit at a", "Commit at b"]],
   ["only commit for a convoy that its database has committed", [{ ...committedAtB, isConvoy: true }], ["Commit at b"]],
   [

@@ -158,10 +158,10 @@ test("a mistyped second file is reported", async () => {
   expect((await migrate(join(directory, "bnk.db"), "--", "true")).stderr).toMatch(/there is no database \S*bnk/);
 });
 
-test("it refuses a participant of a release that would go on voting", async () => {
+test("it refuses a participant that has not said that it would stop its votes", async () => {
   outside("DELETE FROM nemcon_meta WHERE key = 'gated incarnation'", cluster.fileOf("bank"));
   const refused = await nemcon(["operator", "migrate", cluster.fileOf("bank"), "--timeout-ms", "0", "--", "true"]);
-  expect(refused).toMatchObject({ code: 75, stderr: expect.stringContaining("older than 0.21.0") as string });
+  expect(refused).toMatchObject({ code: 75, stderr: expect.stringContaining("still starting") as string });
 });
 
 test.each([

@@ -12,7 +12,7 @@ import { isBusy, isLocked, MigrationLock, migrationPhase } from "./lock.ts";
 /** What keeps a migration from running. */
 export type MigrationObstacle =
   | { readonly kind: "other-migration" | "other-writer" }
-  /** The participant is of an earlier release, or has not finished its start. */
+  /** The participant has not finished its start. */
   | { readonly kind: "ungated" }
   /** `unserved`: no participant runs that could end the branches. */
   | { readonly kind: "prepared" | "unserved"; readonly transactions: readonly TransactionId[] };

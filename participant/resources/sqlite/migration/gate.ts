@@ -15,7 +15,7 @@ const POLL_MS = 50;
 const REFUSAL = { reason: "CONFLICT", detail: "The database's schema is being migrated. Try again." } as const;
 const NO: ResourceResult = { kind: "prepared", vote: "no", ...REFUSAL };
 
-/** The row of `nemcon_meta` with the last incarnation that had a gate. Releases before 0.21.0 ignore migrations. */
+/** The row of `nemcon_meta` with the last incarnation that had a gate. */
 export const GATED_KEY = "gated incarnation";
 
 /** The row of `nemcon_meta` that each migration changes. An open branch may have had no call while a short one ran. */
