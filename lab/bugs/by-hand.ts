@@ -3,9 +3,10 @@
  * (protocols §0.4, §A.10).
  */
 
-import type { LogRecord, Machine, NodeId, Step } from "../../protocols/index.ts";
+import type { LogRecord, NodeId, Step } from "../../protocols/index.ts";
 import type { State as Branch } from "../../protocols/three-phase/participant-state.ts";
 import type { Bug } from "./bug.ts";
+import { onSteps } from "./machines.ts";
 
 export const byHandBugs: readonly Bug[] = [
   {
@@ -30,18 +31,6 @@ export const byHandBugs: readonly Bug[] = [
     seenBy: ["agreement"],
   },
 ];
-
-function onSteps<R extends LogRecord>(
-  machine: Machine<unknown, R>,
-  change: <S extends Step<unknown, R>>(step: S) => S,
-): Machine<unknown, R> {
-  return {
-    ...machine,
-    step: (env, state, input) => change(machine.step(env, state, input)),
-    stepWithoutState: (env, id, absence, input) => change(machine.stepWithoutState(env, id, absence, input)),
-    restore: (env, id, records) => change(machine.restore(env, id, records)),
-  };
-}
 
 function hiding<S extends Step<unknown, LogRecord>>(step: S): S {
   const sends = step.sends?.map((send) =>

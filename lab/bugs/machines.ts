@@ -3,11 +3,13 @@
 import {
   type AcceptorRecord,
   type CoordinatorRecord,
+  type LogRecord,
   type Machine,
   type ParticipantRecord,
   type Protocol,
   type ProtocolName,
   protocols,
+  type Step,
 } from "../../protocols/index.ts";
 
 export interface Wrapped {
@@ -39,4 +41,27 @@ export async function withMachines<T>(name: ProtocolName, changes: Wrapped, run:
   } finally {
     registry[name] = real;
   }
+}
+
+export function onSteps<R>(
+  machine: Machine<unknown, R>,
+  change: (step: Step<unknown, R>) => Step<unknown, R>,
+): Machine<unknown, R> {
+  return {
+    ...machine,
+    step: (env, state, input) => change(machine.step(env, state, input)),
+    stepWithoutState: (env, id, absence, input) => change(machine.stepWithoutState(env, id, absence, input)),
+    restore: (env, id, records) => change(machine.restore(env, id, records)),
+  };
+}
+
+/** Records of these kinds may be lost in a crash, although every node believes that they were forced. */
+export function unforced<R extends LogRecord>(
+  machine: Machine<unknown, R>,
+  ...kinds: readonly R["kind"][]
+): Machine<unknown, R> {
+  return onSteps(machine, (step) => ({
+    ...step,
+    records: step.records?.map(({ record, force }) => ({ record, force: force && !kinds.includes(record.kind) })),
+  }));
 }

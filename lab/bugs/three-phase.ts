@@ -19,6 +19,7 @@ import { quorum, quorumOf, votersOf } from "../../protocols/three-phase/quorum.t
 import type { Rules } from "../../protocols/three-phase/rules.ts";
 import { C } from "../simulate/setting.ts";
 import type { Bug } from "./bug.ts";
+import { unforced } from "./machines.ts";
 
 type AnyMachine = Machine<unknown, LogRecord>;
 
@@ -257,20 +258,4 @@ function stepping(
   step: (machine: AnyMachine, ...args: Parameters<AnyMachine["step"]>) => Step<unknown, LogRecord>,
 ): AnyMachine {
   return { ...machine, step: (env, state, input) => step(machine, env, state, input) };
-}
-
-/** Records of these kinds may be lost in a crash, although every node believes that they were forced. */
-function unforced(machine: AnyMachine, ...kinds: readonly LogRecord["kind"][]): AnyMachine {
-  const changed = (step: Step<unknown, LogRecord>): Step<unknown, LogRecord> =>
-    step.records === undefined
-      ? step
-      : {
-          ...step,
-          records: step.records.map(({ record, force }) => ({ record, force: force && !kinds.includes(record.kind) })),
-        };
-  return {
-    ...machine,
-    step: (env, state, input) => changed(machine.step(env, state, input)),
-    stepWithoutState: (env, id, absence, input) => changed(machine.stepWithoutState(env, id, absence, input)),
-  };
 }

@@ -15,6 +15,7 @@ import type { State as CoordinatorState } from "../../protocols/two-phase/coordi
 import type { State as ParticipantState } from "../../protocols/two-phase/participant-state.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
 import type { Bug } from "./bug.ts";
+import { onSteps, unforced } from "./machines.ts";
 
 type CoordinatorMachine = Machine<unknown, CoordinatorRecord>;
 type ParticipantMachine = Machine<unknown, ParticipantRecord>;
@@ -57,7 +58,7 @@ export const twoPhaseBugs: readonly Bug[] = [
     name: "one-phase-unforced",
     what: "the one-phase record is not forced",
     protocol: "2pc",
-    machines: { coordinator: (machine) => onSteps(machine, (step) => unforced(step, "one-phase")) },
+    machines: { coordinator: (machine) => unforced(machine, "one-phase") },
     writeAhead: true,
     seenBy: ["agreement", "client truth"],
   },
@@ -193,7 +194,7 @@ export const twoPhaseBugs: readonly Bug[] = [
     name: "m1-collecting-unforced",
     what: "presumed commit does not force `collecting`",
     protocol: "2pc-presumed-commit",
-    machines: { coordinator: (machine) => onSteps(machine, (step) => unforced(step, "collecting")) },
+    machines: { coordinator: (machine) => unforced(machine, "collecting") },
     seenBy: ["agreement"],
   },
   {
@@ -358,25 +359,6 @@ function holds(entries: readonly Entry[], kind: string): boolean {
 
 function isMessage(input: Input, kind: Message["kind"]): boolean {
   return input.kind === "message" && input.body.kind === kind;
-}
-
-function onSteps(
-  machine: CoordinatorMachine,
-  change: (step: Step<unknown, CoordinatorRecord>) => Step<unknown, CoordinatorRecord>,
-): CoordinatorMachine {
-  return {
-    ...machine,
-    step: (env, state, input) => change(machine.step(env, state, input)),
-    stepWithoutState: (env, id, absence, input) => change(machine.stepWithoutState(env, id, absence, input)),
-  };
-}
-
-function unforced(step: Step<unknown, CoordinatorRecord>, kind: string): Step<unknown, CoordinatorRecord> {
-  if (step.records === undefined) return step;
-  return {
-    ...step,
-    records: step.records.map(({ record, force }) => ({ record, force: force && record.kind !== kind })),
-  };
 }
 
 /** Every incarnation gives out the same token, and continues a branch wherever the coordinator believes it to be. */
