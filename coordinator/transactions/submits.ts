@@ -60,22 +60,10 @@ export class Submits {
   readonly keyed: KeyedSubmits;
   private readonly options: SubmitsOptions;
   private readonly runner: TransactionRunner;
-  private readonly engine: SubmitsOptions["engine"];
-  private readonly openTransactions: SubmitsOptions["openTransactions"];
-  private readonly ids: SubmitsOptions["ids"];
-  private readonly protocolSelector: SubmitsOptions["protocolSelector"];
-  private readonly checks: SubmitsOptions["checks"];
-  private readonly admission: SubmitsOptions["admission"];
 
   constructor(options: SubmitsOptions, runner: TransactionRunner, interactive: Pick<KeyedOptions["runner"], "read">) {
     this.options = options;
     this.runner = runner;
-    this.engine = options.engine;
-    this.openTransactions = options.openTransactions;
-    this.ids = options.ids;
-    this.protocolSelector = options.protocolSelector;
-    this.checks = options.checks;
-    this.admission = options.admission;
     const { clock, convoys, times } = options;
     const attempts = {
       submit: (call: SubmitCall, onOutcome: OnOutcome) => this.submit(call, onOutcome),
@@ -91,20 +79,20 @@ export class Submits {
 
   /** `onOutcome` is called once. @throws NemconError if the transaction is refused */
   submit(request: SubmitCall, onOutcome: OnOutcome): TransactionId {
-    const protocol = this.protocolSelector.named(request.protocol);
-    const { services } = this.engine;
+    const protocol = this.options.protocolSelector.named(request.protocol);
+    const { services } = this.options.engine;
     const participants = request.branches.map(({ participant }) => services.nodeOf(participant));
     const { id, caller = "", ageMs = 0, answerWhen } = request;
-    this.checks.branches(participants);
+    this.options.checks.branches(participants);
     if (id !== null && this.isRetry(id, caller)) {
       // Even if its work differs: votes are never collected twice.
-      this.checks.here(id);
+      this.options.checks.here(id);
       this.runner.answerRetry(id, protocol, request.timeoutMs, onOutcome, answerWhen);
       return id;
     }
 
-    if (id !== null) this.protocolSelector.checkId(protocol, id);
-    this.checks.notRetired(participants);
+    if (id !== null) this.options.protocolSelector.checkId(protocol, id);
+    this.options.checks.notRetired(participants);
     this.runner.checkServing();
     this.runner.checkNeeds(protocol, participants);
     const timeoutMs = this.runner.timeOf(request.timeoutMs);
@@ -116,8 +104,8 @@ export class Submits {
       return transaction;
     }
 
-    this.admission.check(this.runner.underway, participants, Math.min(request.patienceMs, timeoutMs), caller);
-    this.admission.checkRate(caller);
+    this.options.admission.check(this.runner.underway, participants, Math.min(request.patienceMs, timeoutMs), caller);
+    this.options.admission.checkRate(caller);
     const branches = request.branches.map(({ participant, work }) => ({
       participant: services.nodeOf(participant),
       token: null,
@@ -125,12 +113,12 @@ export class Submits {
       work: withCaller(caller, work()),
     }));
     const sizeBytes = sizeOf(branches);
-    this.admission.checkSize(sizeBytes, caller);
+    this.options.admission.checkSize(sizeBytes, caller);
     const transaction = this.idFor(request, protocol);
     const isTraced = this.options.spans?.begun(transaction, protocol, traceContextOf(request)) === true;
-    this.admission.begin(transaction, participants, sizeBytes, timeoutMs, caller);
+    this.options.admission.begin(transaction, participants, sizeBytes, timeoutMs, caller);
 
-    const began = this.engine.startClock.next() - ageMs * 1_000;
+    const began = this.options.engine.startClock.next() - ageMs * 1_000;
     const started = { transaction, protocol, branches, timeoutMs, began, answerWhen };
     if (!protocols[protocol].oneShot) this.enlist(started, onOutcome);
     // Traced submits run alone: convoys have no per-member spans. A submit that has had a conflict needs its own age.
@@ -142,7 +130,7 @@ export class Submits {
 
   /** @throws NemconError CALLER_REFUSED: the id's owner would take the outcome for that of its own work */
   private isRetry(id: TransactionId, caller: string): boolean {
-    const holder = this.ids.holderOf(id);
+    const holder = this.options.ids.holderOf(id);
     const owner = holder ?? this.runner.callerOf(id);
     if (owner !== null && owner !== caller)
       throw new NemconError("CALLER_REFUSED", `${id} was given to another caller: only that caller can use it.`);
@@ -164,10 +152,14 @@ export class Submits {
       timeoutMs,
       // It begins now: only a younger transaction may wait for the rows of its convoy, which is being rolled back.
       runAlone: (leftMs, decided) =>
-        this.runner.start({ ...request, timeoutMs: leftMs, began: this.engine.startClock.next() }, onOutcome, decided),
+        this.runner.start(
+          { ...request, timeoutMs: leftMs, began: this.options.engine.startClock.next() },
+          onOutcome,
+          decided,
+        ),
       ended: (answer, convoy) => {
         const nowMs = this.options.clock.nowMs();
-        for (const { participant } of branches) this.admission.answered(transaction, participant, nowMs);
+        for (const { participant } of branches) this.options.admission.answered(transaction, participant, nowMs);
         this.runner.decided(request, answer, onOutcome, convoy);
       },
     });
@@ -176,16 +168,16 @@ export class Submits {
   /** Runs a submit under a protocol without one-shot mode: first its work, under branch tokens, then the commit. */
   private enlist(request: WholeSubmit, onOutcome: OnOutcome): void {
     const { transaction: id, protocol, branches, timeoutMs: timeMs, began, answerWhen } = request;
-    const open = this.openTransactions.begin(id, protocol, { timeoutMs: timeMs, began });
+    const open = this.options.openTransactions.begin(id, protocol, { timeoutMs: timeMs, began });
     const { clock } = this.options;
     const enlistment = new WorkFirstSubmit(open, branches.length, clock.nowMs() + timeMs, onOutcome);
     this.runner.enlistments.set(id, enlistment);
     this.options.queries.changed([id]);
     for (const { participant, work } of branches) {
-      this.openTransactions.work(open, participant, work, timeMs, (worked) => {
+      this.options.openTransactions.work(open, participant, work, timeMs, (worked) => {
         switch (worked.kind) {
           case "done": {
-            if (!enlistment.worked(this.engine.services.serviceOf(participant), worked.result)) return;
+            if (!enlistment.worked(this.options.engine.services.serviceOf(participant), worked.result)) return;
             const leftMs = Math.max(1, Math.round(enlistment.deadlineMs - clock.nowMs()));
             this.runner.enlistments.delete(id);
             this.runner.startOpen(open, leftMs, enlistment.committed, answerWhen);
@@ -211,8 +203,8 @@ export class Submits {
     { id: chosen, caller = "", key, traceparent }: SubmitCall & Partial<KeyedCall>,
     protocol: ProtocolName,
   ): TransactionId {
-    if (chosen !== null) assert(this.ids.use(chosen), "an id begins one transaction");
-    const id = chosen ?? this.ids.next(this.protocolSelector.groupNameFor(protocol));
+    if (chosen !== null) assert(this.options.ids.use(chosen), "an id begins one transaction");
+    const id = chosen ?? this.options.ids.next(this.options.protocolSelector.groupNameFor(protocol));
     this.options.recent.begun(id, caller, key?.key ?? "", traceparent ? originOf("", "", traceparent) : NO_ORIGIN);
     return id;
   }
