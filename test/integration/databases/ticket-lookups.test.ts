@@ -1,7 +1,7 @@
 /** The participant's statements on tickets: several in one, and each by its key. */
 
 import { Client } from "pg";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { postgresServer } from "../../../participant/resources/postgres/resource.ts";
 import { ServerConnection } from "../../../participant/resources/sql-common/connections.ts";
 import { statement, type RunStatements, type ServerTickets } from "../../../participant/resources/sql-common/server.ts";
@@ -37,6 +37,11 @@ for (const kind of ["postgres", "newest-postgres"] as const)
       const counted: RunStatements = (...all) => ((trips += 1), run(...all));
       const ownership = { run, held: async () => server as never, cannotPrepare: null };
       const store = new SqlTickets({ server, tickets, ownership, run: counted, prefix: "", beginWatch: String });
+      // The first ticket of a second also looks for deferrable constraints.
+      vi.spyOn(performance, "now").mockReturnValue(0);
+      onTestFinished(() => void vi.restoreAllMocks());
+      await store.give("first", hashOfTicket("first"));
+      trips = 0;
       await Promise.all(["a", "b", "c"].map((id) => store.give(id, hashOfTicket(id))));
       const service = await callee(url);
       await service.db.query(`${await service.join("b")}; COMMIT`);

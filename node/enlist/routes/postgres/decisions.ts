@@ -26,9 +26,9 @@ export interface AskedPart {
   isDurable: boolean | Promise<boolean>;
 }
 
-/** A participant's session that is older than the part, whose age is given in milliseconds, has outlived no crash. */
-const IF_NO_CRASH = `SELECT 'committed' FROM pg_stat_activity WHERE application_name ~ '^nemcon [0-9a-f]{22}$'
-  AND backend_start < now() - $1::float8 * interval '1 ms' LIMIT 1`;
+/** The age of the participants' oldest session, in milliseconds. No session outlives a crash. */
+const OLDEST_SESSION = `SELECT (extract(epoch FROM now() - min(backend_start)) * 1000)::text FROM pg_stat_activity
+  WHERE application_name ~ '^nemcon [0-9a-f]{22}$'`;
 /** How long a question waits for a connection of the pool, in milliseconds. */
 const POOL_WAIT_MS = 100;
 /** The SQLSTATE for a transaction number that the server has not reached, as after a failover that lost the part. */
@@ -47,28 +47,30 @@ export class PgDecisions {
 
   /** Waits until the decision is applied. @throws if it can never be learned */
   async hasCommitted(part: AskedPart, transaction: string): Promise<boolean> {
-    const ask = (sql: string, value: () => string): Promise<boolean> =>
+    const poll = (ask: () => Promise<boolean | null>): Promise<boolean> =>
       pollDecision({
         transaction,
-        ask: async () => {
-          const status = await this.askInTurn(sql, value);
-          return status === "in progress" ? null : status === "committed";
-        },
+        ask,
         isPermanent: (error) => this.lender.isEnded?.() === true || propertyOf(error, "code") === FUTURE_NUMBER,
       });
-    const hasCommitted = await ask("SELECT txid_status($1)", () => part.number);
+    const hasCommitted = await poll(async () => {
+      const status = await this.askInTurn("SELECT txid_status($1)", [part.number]);
+      return status === "in progress" ? null : status === "committed";
+    });
     if (!hasCommitted || (await part.isDurable)) return hasCommitted;
-    if (await ask(IF_NO_CRASH, () => String(performance.now() - part.joinedMs))) return true;
+    // The part's age is taken after the answer, so a slow question can't make a new session seem older than the part.
+    if (await poll(async () => Number(await this.askInTurn(OLDEST_SESSION, [])) > performance.now() - part.joinedMs))
+      return true;
     throw new NemconError(
       "NOT_ACTIVE",
       "The PREPARE got no answer, and PostgreSQL may have crashed or failed over since.",
     );
   }
 
-  private askInTurn(sql: string, value: () => string): Promise<string | undefined> {
+  private askInTurn(sql: string, values: string[]): Promise<string | undefined> {
     this.questions += 1;
     const answer = this.lastQuestion
-      .then(() => this.ask(sql, value))
+      .then(() => this.ask(sql, values))
       .finally(() => {
         this.questions -= 1;
         if (this.questions === 0) this.closeExtra();
@@ -77,13 +79,13 @@ export class PgDecisions {
     return answer;
   }
 
-  private async ask(sql: string, value: () => string): Promise<string | undefined> {
+  private async ask(sql: string, values: string[]): Promise<string | undefined> {
     const connection = this.extra ?? (await this.connect());
     const isPooled = connection !== this.extra;
     // A pool does not listen to a lent connection, whose error would end the process.
     connection.on("error", ignore);
     try {
-      const rows = await textRows(connection, sql, [value()]);
+      const rows = await textRows(connection, sql, values);
       connection.off("error", ignore);
       if (isPooled) this.lender.give(connection, false);
       return rows[0]?.[0];

@@ -42,7 +42,7 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     skipPauses();
     const warnings = watchWarnings();
     const decisions = new PgDecisions({ take, give: () => undefined });
-    expect(await decisions.hasCommitted(number, "c.0001.00000001")).toBe(told);
+    expect(await decisions.hasCommitted({ number, joinedMs: 0, isDurable: true }, "c.0001.00000001")).toBe(told);
     expect(warnings()).toEqual([expect.stringMatching(/^NEMCON_DECISION_DELAYED .*c\.0001\.00000001/)]);
   });
 });
