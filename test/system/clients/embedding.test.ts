@@ -18,7 +18,7 @@ function exampleOf(page: string, part: string): string {
   const examples = textOf(page).matchAll(/```ts\n([^]*?)```/g);
   const [, example = ""] = [...examples].find(([text]) => text.includes(`"${part}"`)) ?? [];
   return example.replaceAll(/"nemcon(?:\/(\w+))?"/g, (_, folder = "client") =>
-    JSON.stringify(new URL(`${folder}/index.ts`, root).href),
+    JSON.stringify(new URL(`${folder === "participant" ? "" : "node/"}${folder}/index.ts`, root).href),
   );
 }
 
