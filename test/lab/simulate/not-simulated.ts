@@ -251,7 +251,6 @@ export const notSimulated = [
       "runtime/base/values/call-ledger.ts",
       "runtime/base/values/call-repeats.ts",
       "runtime/base/values/proofs.ts",
-      "runtime/base/timers/backoff.ts",
       "runtime/base/timers/pace.ts",
     ],
     tests: [
