@@ -157,7 +157,7 @@ function pack(
   page: string,
   add: readonly (readonly [TransactionId, StoredOutcome])[],
 ): { last: TransactionId; body: Buffer } {
-  const ids = Array.from({ length: PAGE_IDS }, () => 0);
+  const ids = Array<number>(PAGE_IDS).fill(0);
   const outcomes: Outcome[] = [];
   const places = new Map<string, number>();
   // Transactions of one turn that ended alike share one object.
