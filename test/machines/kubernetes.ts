@@ -134,7 +134,10 @@ await noOrderFails("an upgrade that adds a database, and TLS to PostgreSQL", asy
 await noOrderFails("the removal of that database", async () => {
   await run(page("databases.mail=null"));
   await settled();
-  await run(page("operator retire"));
+  const retired = await run(page("operator retire"));
+  const members = await run(`${KUBECTL} exec deployment/nemcon -- nemcon members`);
+  for (const name of members.match(/^coordinator-\d+/gm) ?? assert.fail(members))
+    assert.match(retired, RegExp(`At ${name}\\b.*mail is retired since`));
   assert.doesNotMatch(await run("helm test nemcon --namespace shop --logs"), /mail/);
 });
 
