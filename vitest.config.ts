@@ -71,7 +71,7 @@ const native = {
 export default defineConfig({
   test: {
     sequence: { sequencer: ProcessesFirst },
-    reporters: ["default", "./tools/tally-reporter.ts"],
+    reporters: ["default", ["./tools/overdue-reporter.ts", { everyMinutes: 5 }], "./tools/tally-reporter.ts"],
     globalSetup: "./tools/bundle-for-tests.ts",
     // More than there are processors, since tests also wait for the disk and for timeouts.
     maxWorkers: availableParallelism() + (tier === "quick" ? 1 : 2),
