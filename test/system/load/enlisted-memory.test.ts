@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { enlistedShop } from "../../integration/databases/enlist/shop.ts";
 import { startServer } from "../../support/database-servers.ts";
-import { inSoak } from "../../support/counts.ts";
+import { inSoak, LONG_TEST_MS } from "../../support/counts.ts";
 
 const REQUESTS = Number(process.env["REQUESTS"] ?? (inSoak ? 20_000 : 1_000));
 const [STAGES, AT_ONCE] = [5, 16];
@@ -23,7 +23,7 @@ const server = createServer((request, response) => middleware(request, response,
   response.writeHead(request.url.endsWith("0") ? 500 : 201).end();
 })).listen(0, "127.0.0.1", () => console.log(server.address().port));`;
 
-test("the heap stays flat over joined requests, of which a tenth fail", { timeout: 3_600_000 }, async () => {
+test("the heap stays flat over joined requests, of which a tenth fail", { timeout: LONG_TEST_MS }, async () => {
   const server = await startServer("postgres");
   onTestFinished(() => server.close());
   const { url, cluster } = await enlistedShop(server);

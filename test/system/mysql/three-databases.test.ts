@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
+import { LONG_TEST_MS } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { keyedOrders } from "../proxy/keyed-orders.ts";
 import { Services } from "../proxy/recipes.ts";
@@ -24,7 +25,7 @@ describe.skipIf(isMissing("mysql") || isMissing("postgres") || isFrameworkMissin
       await expect.poll(() => ordersOf(CHAIN, "a")).toEqual([["a"], ["a"], ["a"]]);
     });
 
-    test("is neither split nor doubled while each kind of process is killed", { timeout: 3_600_000 }, () =>
+    test("is neither split nor doubled while each kind of process is killed", { timeout: LONG_TEST_MS }, () =>
       expectWholeThroughKills(CHAIN, [...group.servers, services.mysql!, services.postgres]),
     );
   },

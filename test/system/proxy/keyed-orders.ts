@@ -4,11 +4,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
 import { randomFor } from "../../../lab/random.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
+import { eventually } from "../processes.ts";
 import type { Name, Services } from "./recipes.ts";
 import { at } from "./sidecars.ts";
 
 const ORDERS = byTier({ quick: 40, ci: 40, soak: 500 });
 const USERS = 4;
+/** An order may have to outlast the start of a JVM on a busy machine. */
+const ORDER_MS = 240_000;
+const LOG_TAIL = 4_000;
+
+interface Answer {
+  readonly status: number;
+  readonly text: string;
+}
 
 interface Victim {
   kill(): Promise<void>;
@@ -21,13 +30,27 @@ export function keyedOrders(services: Services) {
     return JSON.stringify({ steps: [`INSERT INTO orders VALUES ('${name}')`, ...(call ? [call] : last)] });
   };
 
-  /** @returns the status; 0: there was no answer */
-  const send = (name: string, chain: readonly Name[], ...last: string[]): Promise<number> => {
+  /** @returns the status 0 if there was no answer */
+  const post = (name: string, chain: readonly Name[], last: readonly string[] = []): Promise<Answer> => {
     const headers = { "Content-Type": "application/json", "Idempotency-Key": name, Authorization: "ann" };
     const init = { method: "POST", headers, body: bodyFor(name, chain, last) };
     return fetch(`${at(services.portOf(chain[0]!))}/orders`, init)
-      .then(async (response) => (await response.arrayBuffer(), response.status))
-      .catch(() => 0);
+      .then(async (response) => ({ status: response.status, text: await response.text() }))
+      .catch((error: Error) => ({ status: 0, text: String(error.cause ?? error) }));
+  };
+
+  const send = async (name: string, chain: readonly Name[], ...last: string[]): Promise<number> =>
+    (await post(name, chain, last)).status;
+
+  const repeatUntilDone = (name: string, chain: readonly Name[]): Promise<void> => {
+    let answer: Answer | undefined;
+    const isDone = async (): Promise<boolean> => {
+      if (answer !== undefined) await sleep(100);
+      answer = await post(name, chain);
+      return answer.status === 200;
+    };
+    const logs = (): string => services.group.all.map(({ said }) => said.slice(-LOG_TAIL)).join("\n");
+    return eventually(() => `the order ${name} succeeds: ${JSON.stringify(answer)}\n${logs()}`, isDone, ORDER_MS);
   };
 
   const ordersOf = (chain: readonly Name[], prefix: string): Promise<string[][]> =>
@@ -44,12 +67,13 @@ export function keyedOrders(services: Services) {
     ];
     const names: string[] = [];
     let kills = 0;
-    const goesOn = (): boolean => names.length < ORDERS || kills < victims.length;
+    let hasEnded = false;
+    const goesOn = (): boolean => !hasEnded && (names.length < ORDERS || kills < victims.length);
     const order = async (): Promise<void> => {
       while (goesOn()) {
         const name = `killed-${names.length}`;
         names.push(name);
-        while ((await send(name, chain)) !== 200) await sleep(100);
+        await repeatUntilDone(name, chain);
       }
     };
     const kill = async (): Promise<void> => {
@@ -62,7 +86,7 @@ export function keyedOrders(services: Services) {
         await victim.start();
       }
     };
-    await Promise.all([kill(), ...Array.from({ length: USERS }, order)]);
+    await Promise.all([kill(), ...Array.from({ length: USERS }, order)]).finally(() => (hasEnded = true));
     const all = names.toSorted();
     await expect.poll(() => ordersOf(chain, "killed-"), { timeout: 120_000 }).toEqual(chain.map(() => all));
     const prepared = async () => [

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
+import { LONG_TEST_MS } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { keyedOrders } from "./keyed-orders.ts";
 import { Services } from "./recipes.ts";
@@ -30,7 +31,7 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
 
     test(
       "no keyed order is split or doubled while each kind of process is killed",
-      { timeout: 3_600_000 },
+      { timeout: LONG_TEST_MS },
       async () => {
         const chain = ["spring", "django", "go"] as const;
         await expectWholeThroughKills(chain, group.servers);

@@ -23,7 +23,7 @@ import {
   unsignedContents,
   withStrictTriggers,
 } from "../../participant/resources/sqlite/plain.ts";
-import { byTier, firstSeed } from "../../support/counts.ts";
+import { byTier, firstSeed, LONG_TEST_MS } from "../../support/counts.ts";
 import { eventually } from "../processes.ts";
 import { replicas } from "../replicas/replicas.ts";
 
@@ -149,7 +149,7 @@ async function serve(schemas: readonly string[], foldsAll = false) {
 
 test(
   "drawn parts leave each file like its twin, or abort for a reason that the manual gives",
-  { timeout: 3_600_000 },
+  { timeout: LONG_TEST_MS },
   async () => {
     const seeds = Array.from({ length: byTier({ quick: 4, ci: 6, soak: 60 }) }, (_, at) => firstSeed + at);
     const drawn = seeds

@@ -9,7 +9,7 @@
  */
 
 import { expect, test } from "vitest";
-import { byTier, firstSeed } from "../../../support/counts.ts";
+import { byTier, firstSeed, LONG_TEST_MS } from "../../../support/counts.ts";
 import { runOverSchemas } from "./run.ts";
 
 const runs = Number(process.env["NEMCON_SCHEMAS_RUNS"] ?? byTier({ quick: 4, ci: 50, soak: 1_000 }));
@@ -50,7 +50,7 @@ test.each([
   ["branches and parts", Math.ceil(runs / 2), COVERED_WITH_PARTS],
 ])(
   "among %s, no transaction sees or commits anything of one that aborts",
-  { timeout: 3_600_000 },
+  { timeout: LONG_TEST_MS },
   async (kinds, count, covered) => {
     const events: string[] = [];
     for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {

@@ -11,7 +11,7 @@ import { Bench, describeAnswer, id, resultsOf, sql, voteOf, type Ways } from "./
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "./generate.ts";
 import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, openWatched, show, showResult } from "./plain.ts";
-import { byTier, firstSeed } from "../../../support/counts.ts";
+import { byTier, firstSeed, LONG_TEST_MS } from "../../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 8, ci: 10, soak: 50 }));
 const first = Number(process.env["NEMCON_SERIAL_SEED"] ?? firstSeed);
@@ -226,7 +226,7 @@ test.each([
   ["random", "alone"],
 ] as const)(
   "branches are as if they had run one after the other: %s schemas, %s way",
-  { timeout: 3_600_000 },
+  { timeout: LONG_TEST_MS },
   (kind, ways) => {
     const counts: Counts = { committed: 0, conflicts: 0, readonly: 0, usable: 0 };
     for (let seed = first; seed < first + runs; seed += 1) {

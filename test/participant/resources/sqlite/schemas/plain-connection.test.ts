@@ -2,7 +2,7 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
-import { byTier, firstSeed } from "../../../../support/counts.ts";
+import { byTier, firstSeed, LONG_TEST_MS } from "../../../../support/counts.ts";
 import { Bench, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { Dice } from "../generate.ts";
 import { runPlain } from "../plain.ts";
@@ -34,7 +34,7 @@ test.each([
   ["foreign keys and recursive triggers", "on", "on"],
 ] as const)(
   "results, rows and indexes equal those of a connection with %s",
-  { timeout: 3_600_000 },
+  { timeout: LONG_TEST_MS },
   (_, recursiveTriggers, foreignKeys) => {
     let committed = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {

@@ -6,7 +6,7 @@
 import SqliteDatabase from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import type { SqlValue } from "../../../../../runtime/base/values/index.ts";
-import { byTier, firstSeed } from "../../../../support/counts.ts";
+import { byTier, firstSeed, LONG_TEST_MS } from "../../../../support/counts.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { Dice, type RandomStatement } from "../generate.ts";
 import { showResult } from "../plain.ts";
@@ -215,7 +215,7 @@ function stateOf(db: SqliteDatabase.Database): string {
 
 test(
   "branches that are open at once give the same answers and rows in any serial order",
-  { timeout: 3_600_000 },
+  { timeout: LONG_TEST_MS },
   () => {
     let overlaps = 0;
     for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
