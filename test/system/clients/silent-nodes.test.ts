@@ -1,8 +1,8 @@
 /** Commands say that a node does not respond, before they give up. */
 
-import { once } from "node:events";
 import { expect, onTestFinished, test } from "vitest";
 import { freshDirectory, serving, start } from "../../cli/nemcon.ts";
+import { firstOutput } from "../../support/first-output.ts";
 
 test("a command's first word names the paused node, also without a terminal", async () => {
   const { child, address } = await serving(["coordinator", "--node", "c", "--directory", freshDirectory()]);
@@ -18,7 +18,7 @@ test("a command's first word names the paused node, also without a terminal", as
   const firstWords = commands.map(async (line) => {
     const command = start(`${line}${address}`.split(" ")).child;
     onTestFinished(() => void command.kill("SIGKILL"));
-    return String(await once(command.stderr, "data"));
+    return firstOutput(command.stderr);
   });
   for (const words of await Promise.all(firstWords)) expect(words).toContain(`${address} has not responded yet`);
 });

@@ -13,6 +13,7 @@ import { openSocketDiagnosis, ownerInTables, userAt } from "../../../runtime/net
 import { freePorts } from "../../../runtime/host/process/index.ts";
 import { shortLog } from "../../support/command.ts";
 import { launch } from "../../support/launch.ts";
+import { firstOutput } from "../../support/first-output.ts";
 
 const NOBODY = 65_534;
 const RELAY = `
@@ -25,7 +26,7 @@ const RELAY = `
 async function asNobody(port: number, host = "127.0.0.1"): Promise<string> {
   const relay = spawn(process.execPath, ["--eval", RELAY, host, String(port)]);
   onTestFinished(() => void relay.kill());
-  return `127.0.0.1:${Number(await once(relay.stdout, "data"))}`;
+  return `127.0.0.1:${Number(await firstOutput(relay.stdout))}`;
 }
 
 function start(args: readonly string[], env = {}, callers = "") {

@@ -1,12 +1,12 @@
 /** An enlisted service keeps nothing of the requests that it has answered. REQUESTS=100000 is the long run. */
 
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { enlistedShop } from "../../integration/databases/enlist/shop.ts";
 import { startServer } from "../../support/database-servers.ts";
 import { inSoak, LONG_TEST_MS } from "../../support/counts.ts";
+import { firstOutput } from "../../support/first-output.ts";
 
 const REQUESTS = Number(process.env["REQUESTS"] ?? (inSoak ? 20_000 : 1_000));
 const [STAGES, AT_ONCE] = [5, 16];
@@ -14,7 +14,7 @@ const [STAGES, AT_ONCE] = [5, 16];
 const SERVICE = `
 import { createServer } from "node:http";
 import { Pool } from "pg";
-import { enlist } from "./orm/index.ts";
+import { enlist } from "./node/enlist/index.ts";
 const pool = new Pool({ connectionString: process.argv[1], max: ${AT_ONCE}, idleTimeoutMillis: 0 });
 const { middleware } = enlist(pool, { waitMs: 60_000 });
 const server = createServer((request, response) => middleware(request, response, async () => {
@@ -28,9 +28,10 @@ test("the heap stays flat over joined requests, of which a tenth fail", { timeou
   onTestFinished(() => server.close());
   const { url, cluster } = await enlistedShop(server);
   const cwd = fileURLToPath(new URL("../../../", import.meta.url));
-  const child = spawn(process.execPath, ["--expose-gc", "--input-type=module", "--eval", SERVICE, url], { cwd });
+  const args = ["--expose-gc", "--input-type=module", "--eval", SERVICE, url];
+  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "inherit"] });
   onTestFinished(() => void child.kill("SIGKILL"));
-  const origin = `http://127.0.0.1:${Number.parseInt(String(await once(child.stdout, "data")))}`;
+  const origin = `http://127.0.0.1:${Number.parseInt(await firstOutput(child.stdout))}`;
   const heaps: number[] = [];
   let [sent, committed] = [0, 0];
   const sendUpTo = async (count: number) => {

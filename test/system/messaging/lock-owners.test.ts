@@ -1,11 +1,11 @@
 /** Locks go when nobody is left who could commit: a client that hangs or closes, a coordinator that is gone. */
 
 import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect, type Client } from "../../../node/client/index.ts";
 import { Cluster, eventually, main, NEVER_MS } from "../processes.ts";
+import { firstOutput } from "../../support/first-output.ts";
 
 const update = "UPDATE checking SET balance = balance + 1 WHERE customer = ?";
 
@@ -64,7 +64,7 @@ test("a client that is killed leaves no row locked", async () => {
   const client = spawn(process.execPath, [program, cluster.coordinator.address, "5"], {
     stdio: ["pipe", "pipe", "inherit"],
   });
-  await once(client.stdout, "data");
+  await firstOutput(client.stdout);
   client.kill("SIGKILL");
   expect(await nextOne(5, cluster.client)).toBe("committed");
   await cluster.settled();

@@ -1,7 +1,6 @@
 /** Node and Python call each other over gRPC, with the examples of python/README.md. */
 
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { status } from "@grpc/grpc-js";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -13,6 +12,7 @@ import { programOf } from "../../node/enlist/service.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { pythonOrms } from "../../support/orms.ts";
 import { examplesOf } from "../manual/page.ts";
+import { firstOutput } from "../../support/first-output.ts";
 
 const example = (words: string) => examplesOf("python/README.md#calls").find((each) => each.includes(words))!;
 
@@ -31,7 +31,7 @@ describe.skipIf(isMissing("postgres"))("gRPC between languages", () => {
     const [python] = await pythonOrms();
     const child = spawn(python, ["-B", "-c", program], { env, stdio: ["ignore", "pipe", "inherit"] });
     onTestFinished(() => void child.kill("SIGKILL"));
-    const inPython = String(await once(child.stdout, "data")).trim();
+    const inPython = (await firstOutput(child.stdout)).trim();
     const { service } = patchingHttp(() =>
       orders.enlisted({ ...orders.asCaller, services: { [`grpc://${inPython}`]: "stock" } }),
     );

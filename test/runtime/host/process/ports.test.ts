@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { expect, test } from "vitest";
 import { freePorts, whyTaken } from "../../../../runtime/host/process/ports.ts";
+import { firstOutput } from "../../../support/first-output.ts";
 
 const host = "127.0.0.1";
 
@@ -33,8 +34,8 @@ test("a port that another process has found is passed over, though nothing liste
     process.stdin.resume();`;
   const other = spawn(process.execPath, ["--input-type=module", "--eval", script]);
   try {
-    const [line] = (await once(other.stdout, "data")) as [Buffer];
-    const ports = [...(JSON.parse(line.toString()) as number[]), ...(await freePorts(3))];
+    const line = await firstOutput(other.stdout);
+    const ports = [...(JSON.parse(line) as number[]), ...(await freePorts(3))];
     expect(new Set(ports).size).toBe(6);
   } finally {
     other.stdin.end();

@@ -31,6 +31,7 @@ import { serve, type RunningServer } from "../../../../runtime/net/port/index.ts
 import { bindingError } from "../../../../runtime/net/port/server.ts";
 import { checkListen, ownMachine } from "../../../../runtime/net/index.ts";
 import { limits } from "../../../../runtime/base/values/index.ts";
+import { firstOutput } from "../../../support/first-output.ts";
 
 const require = createRequire(import.meta.url);
 const reflectionProto = (version: string) =>
@@ -215,7 +216,7 @@ describe("a taken port", () => {
     const script = `const server = require("net").createServer().listen(0, "127.0.0.1", () => console.log(server.address().port))`;
     const server = spawn(process.execPath, ["--eval", script, "--", "--stop-with-stdin"]);
     onTestFinished(() => void server.kill());
-    const [port] = await once(server.stdout, "data");
+    const port = await firstOutput(server.stdout);
     await expect(serve({ address: `127.0.0.1:${Number(port)}`, services: [] })).rejects.toMatchObject({
       message: expect.stringMatching(
         new RegExp(`Process ${process.pid} \\(.*\\) holds it, through its server ${server.pid}\\.`),
