@@ -7,7 +7,7 @@ button:hover:enabled{border-color:var(--focus)}button:disabled{color:var(--soft)
 button.main{background:var(--focus);border-color:var(--focus);color:var(--paper);font-weight:600}
 .controls,.actions{display:flex;flex-wrap:wrap;gap:10px;align-items:center;margin:16px 0 0}
 .actions{margin:12px 0 0}
-.cluster{position:relative;background:var(--card);border-radius:16px;padding:6px 16px 16px;margin-top:8px}
+.cluster{position:relative;overflow:clip;background:var(--card);border-radius:16px;padding:6px 16px 16px;margin-top:8px}
 .row>p{margin:10px 0 6px}
 .servers{display:grid;grid-template-columns:repeat(auto-fit,minmax(96px,1fr));gap:10px 40px}
 .server{display:flex;flex-direction:column;align-items:flex-start;padding:8px 12px;min-height:76px;text-align:left;line-height:1.35}

@@ -134,6 +134,28 @@ test("a transaction commits under three protocols, and `nemcon tx show` agrees",
   expect(await page.locator("details svg").first().textContent()).toContain("vote yes");
 });
 
+test("a message that is under way while the window narrows does not widen the page", async ({ skip }) => {
+  skip(whyNoBrowser !== null, whyNoBrowser ?? "");
+  // Holds the first dot that flies beyond the width of a phone, just before it arrives.
+  await page.evaluate(`{
+    const { animate } = Element.prototype;
+    Element.prototype.animate = function (frames, timing) {
+      const flight = animate.call(this, frames, timing);
+      if (new DOMMatrix(frames[1].transform).e < 400) return flight;
+      Element.prototype.animate = animate;
+      flight.pause();
+      flight.currentTime = timing.duration - 1;
+      window.heldFlight = flight;
+      return flight;
+    };
+  }`);
+  await press("Run it");
+  await expect.poll(() => page.evaluate("'heldFlight' in window")).toBe(true);
+  await expectFit(page, "dev-message");
+  await page.evaluate("heldFlight.finish()");
+  await expect.poll(async () => (await view()).protocols.map(({ state }) => state)).toEqual(Array(3).fill("committed"));
+});
+
 test("without the coordinator two-phase commit waits, and the others decide", async ({ skip }) => {
   skip(whyNoBrowser !== null, whyNoBrowser ?? "");
   await page.getByLabel("slow motion").check();
