@@ -1,6 +1,7 @@
 /** Orders with an idempotency key, which each service of a chain saves. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
 import { expect } from "vitest";
 import { randomFor } from "../../../lab/random.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
@@ -36,7 +37,7 @@ export function keyedOrders(services: Services) {
     const init = { method: "POST", headers, body: bodyFor(name, chain, last) };
     return fetch(`${at(services.portOf(chain[0]!))}/orders`, init)
       .then(async (response) => ({ status: response.status, text: await response.text() }))
-      .catch((error: Error) => ({ status: 0, text: String(error.cause ?? error) }));
+      .catch((error: unknown) => ({ status: 0, text: inspect(error) }));
   };
 
   const send = async (name: string, chain: readonly Name[], ...last: string[]): Promise<number> =>
