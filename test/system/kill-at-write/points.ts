@@ -14,12 +14,10 @@ import { holdsAfterRecovery, replayable, tracesOf } from "../checks.ts";
 import { Cluster } from "../processes.ts";
 import { settingFor } from "../settings.ts";
 import { oneOfEach } from "../transfers.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
-
-const seed = Number(process.env["SEED"] ?? 1);
+import { firstSeed, inCi, inSoak } from "../../support/counts.ts";
 
 const SAMPLE = 2;
-/** Writes of every process that are met on each side, where all are taken. */
+/** Every process has at least so many forced writes in the scenario. */
 const LEAST_WRITES = 3;
 const STRIDE = 5;
 const takesAll = inSoak || process.env["WRITES"] === "all";
@@ -120,7 +118,7 @@ function again(point: Point, write: number): Promise<number> {
   const file = `npx vitest run test/system/kill-at-write/${protocol}.test.ts`;
   const command = takesTurns(protocol)
     ? `WRITES=all ${file} -t "${protocol}: ${name} killed ${company} ${when} its"`
-    : `SEED=${seed} ${file}`;
+    : `SEED=${firstSeed} ${file}`;
   return replayable(cluster, `${command} # its write ${write}`, () => dies(point, write));
 }
 
@@ -141,7 +139,7 @@ export function killAtWrites(protocol: ProtocolName): void {
         let [met, kills, missed] = [0, 0, 0];
         // One write more or less from run to run: what was written together may come apart.
         for (
-          let write = 1 + ((seed + points.indexOf(point)) % Math.min(stride, LEAST_WRITES));
+          let write = 1 + ((firstSeed + points.indexOf(point)) % Math.min(stride, LEAST_WRITES));
           missed < 2;
           write += stride
         ) {
@@ -157,18 +155,18 @@ export function killAtWrites(protocol: ProtocolName): void {
       },
     );
   } else {
-    test(`a sample of kills at forced writes (SEED=${seed})`, async () => {
-      const random = new SeededRandom(seed);
-      let [met, kills] = [0, 0];
+    test(`a sample of kills at forced writes (SEED=${firstSeed})`, async () => {
+      // Protocols with the same processes would otherwise all draw the same points.
+      const random = new SeededRandom(firstSeed + Object.keys(protocols).indexOf(protocol));
       for (let each = 0; each < SAMPLE; each += 1) {
-        const point = points[random.between(0, points.length - 1)] ?? points[0]!;
-        const killed = await again(point, random.between(1, 6));
+        const point = random.pick(points);
+        const drawn = random.between(1, 2 * LEAST_WRITES);
+        // The scenario may end before the drawn write, but it has each of the first ones.
+        let killed = await again(point, drawn);
+        if (killed === 0 && drawn > LEAST_WRITES) killed = await again(point, drawn - LEAST_WRITES);
+        expect(killed, `kills of ${point.process} ${point.when} a write`).toBeGreaterThan(0);
         expectTraces();
-        if (killed > 0) met += 1;
-        kills += killed;
       }
-      process.stdout.write(`${kills} kills at ${met} forced writes (SEED=${seed})\n`);
-      expect(met).toBeGreaterThanOrEqual(SAMPLE / 2);
     });
   }
 }
