@@ -1,10 +1,10 @@
 /** Without a ticket, a client's next request finds what commit callbacks have written. So it does behind the proxy. */
 
 import { randomUUID } from "node:crypto";
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { commandOf, isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { isNewestMissing, NEWEST } from "../../../support/newest.ts";
 import { at, placesFor, Sidecars } from "../../proxy/sidecars.ts";
@@ -45,18 +45,31 @@ describe.skipIf(isFrameworkMissing("rails") || isNewestMissing)("the proxy's cli
     await group.close();
   });
 
-  test.for(CALLBACKS)("after %s has run", async ([, code]) => {
-    const name = randomUUID();
-    // The pause lets an answer that does not wait arrive first.
-    const later = `later = -> { sleep 0.3; Stock.connection.execute("INSERT INTO notes VALUES ('${name}')") }`;
-    const response = await fetch(`${origin}/orders`, {
+  const post = (step: string): Promise<Response> =>
+    fetch(`${origin}/orders`, {
       method: "POST",
       headers: { "Content-Type": "application/json" },
-      body: JSON.stringify({ steps: [`EVAL ${later}; ${code}; nil`] }),
+      body: JSON.stringify({ steps: [step] }),
     });
-    const judge = new Database(file, { readonly: true });
-    const notes = judge.prepare("SELECT count(*) FROM notes WHERE name = ?").pluck().get(name);
-    judge.close();
-    expect([response.status, notes], await response.text()).toEqual([200, 1]);
+
+  test.for(CALLBACKS)("after %s has run", async ([, code]) => {
+    const name = randomUUID();
+    const [begun, gate] = [join(folder, `${name}.begun`), join(folder, `${name}.gate`)];
+    const openGate = () => writeFileSync(gate, "");
+    onTestFinished(openGate);
+    const later = `later = -> { File.write("${begun}", ""); sleep 0.005 until File.exist?("${gate}")
+      Stock.connection.execute("INSERT INTO notes VALUES ('${name}')") }`;
+    const answered = post(`EVAL ${later}; ${code}; nil`).then(async (response) => {
+      const judge = new Database(file, { readonly: true });
+      const notes = judge.prepare("SELECT count(*) FROM notes WHERE name = ?").pluck().get(name);
+      judge.close();
+      return { status: response.status, notes, text: await response.text() };
+    });
+    await expect.poll(() => existsSync(begun)).toBe(true);
+    // The callback begins after the decision, so an answer that does not wait arrives before that of a later transaction.
+    expect((await post("EVAL nil")).status).toBe(200);
+    openGate();
+    const { status, notes, text } = await answered;
+    expect([status, notes], text).toEqual([200, 1]);
   });
 });
