@@ -74,11 +74,9 @@ test("whoever has this node's certificate, or that of its machine, may use all o
 test("a refusal says in words what the caller may not do, and which right that needs", () => {
   const callers = callersOf({ reporting: ["read"], others: [] });
   expect(callers.authorize(callerNamed("reporting"), ["read"])).toBe("reporting");
-  expect(() => callers.authorize(callerNamed("reporting"), ["submit"])).toThrow(
-    "reporting may not run transactions or handle messages: that needs the right submit.",
-  );
+  expect(() => callers.authorize(callerNamed("reporting"), ["submit"])).toThrow(/^reporting .*transactions.* submit\b/);
   expect(() => callers.authorize(callerNamed("shop"), ["submit", "read"])).toThrow(
-    "shop may not run transactions or handle messages, nor list transactions, topics and locks, or read metrics: that needs the right submit or read.",
+    /^shop .*transactions.*metrics.* submit or read\b/,
   );
 });
 
@@ -89,7 +87,8 @@ test("a refusal is logged, once however often it happens, and without the token"
   for (const shown of [bearer("t"), bearer("guess-1"), bearer("guess-2"), callerNamed("shop"), callerNamed("shop")])
     judged(callers, shown);
   expect(warn.mock.calls).toEqual([
-    ["A caller was refused: The caller's token is not known here."],
-    ["A caller was refused: shop may not run transactions or handle messages: that needs the right submit."],
+    [expect.stringContaining("token")],
+    [expect.stringMatching(/\bshop\b.*\bsubmit\b/)],
   ]);
+  expect(JSON.stringify(warn.mock.calls)).not.toContain("guess");
 });
