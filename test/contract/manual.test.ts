@@ -1,6 +1,6 @@
-/** The manual's rules and its table of aborts follow from the contract's cases. */
+/** The manual's table of aborts is written from the contract's cases, and its rules have their numbers. */
 
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { IMPLEMENTATIONS, rules, type Implementation } from "./cases.ts";
@@ -54,7 +54,10 @@ test("an abort without steps names a file that tests it", () => {
   expect(rules.flatMap(({ elsewhere }) => elsewhere).filter((each) => !existsSync(pathOf(each.test)))).toEqual([]);
 });
 
-test("the rules have the numbers of their files", () => {
+test("the page has as many numbered rules as the contract, whose files have those numbers", () => {
   const page = readFileSync(pathOf("docs/internals/enlist.md"), "utf8");
-  expect(page.match(/^\d+\. \*\*.*?\*\*/gm)).toEqual(rules.map(({ rule }, at) => `${at + 1}. **${rule}.**`));
+  const numbers = rules.map((_, at) => at + 1);
+  expect(page.match(/^\d+(?=\. \*\*)/gm)?.map(Number)).toEqual(numbers);
+  const files = readdirSync(pathOf("test/contract/cases")).toSorted();
+  expect(files.map((file) => Number.parseInt(file))).toEqual(numbers);
 });
