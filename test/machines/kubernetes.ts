@@ -6,6 +6,7 @@ import { before, test, type TestContext } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { createTables, ordersDuring, type Figures } from "./orders.ts";
 import { attempt, run, until } from "./shell.ts";
+import * as manual from "../support/manual.ts";
 
 const LOST_NODES = Number(process.argv[2] ?? 1);
 const KUBECTL = "kubectl --namespace shop";
@@ -22,7 +23,7 @@ Object.assign(process.env, {
   PG: "postgres://postgres:secret@192.0.2.1:5432",
 });
 
-const examples = ["docs/operate/kubernetes.md", "deploy/chart/README.md"].flatMap(
+const examples = [manual.kubernetes, manual.chart].flatMap(
   (file) => readFileSync(`/repository/${file}`, "utf8").match(/(?<=```sh\n)[^`]*/g) ?? [],
 );
 const untaken = new Set(examples);

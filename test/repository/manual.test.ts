@@ -2,7 +2,7 @@
 
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { sharedExamples } from "../integration/databases/enlist/examples.ts";
+import { all as tested } from "../support/manual.ts";
 import { examplesOf } from "../system/manual/page.ts";
 
 const root = new URL("../../", import.meta.url);
@@ -14,30 +14,30 @@ const PAGES = [
 ];
 const pages = globSync(PAGES, { cwd: root }).map((page) => page.replaceAll("\\", "/"));
 
-test("a test reads the page or the section of each example", () => {
-  const tests = globSync(["test/**/*.test.ts", "test/machines/*.ts", "test/integration/databases/enlist/examples.ts"], {
-    cwd: root,
-  })
-    .map(read)
-    .join("\n");
+/** The examples that no test runs. */
+const NOT_RUN = [
+  // A test writes this page from the schema.
+  "docs/reference/configuration.md",
+  // These show the form of a case, and the command that runs the cases.
+  "docs/internals/enlist.md#the-cases",
+  // The reader does not run this statement, which shows what the guard does.
+  "docs/reference/joined-requests.md#the-guard",
+  // The tests of Prisma on MySQL write these lines themselves, with further options.
+  "node/enlist/README.md#prisma-and-the-package-mariadb",
+];
+
+test("each example is in a section that a test takes", () => {
   const withExamples = pages.filter((page) => examplesOf(page).length > 0);
   expect(withExamples.length).toBeGreaterThan(10);
-  for (const page of withExamples) {
-    const name = page.replace(/^docs\//, "");
-    const paths = new Set(tests.match(new RegExp(`${name}(#[\\w-]+)*(?=")`, "g")));
-    const covered = [...paths].flatMap((path) => examplesOf(path.replace(name, page)));
-    expect(
-      examplesOf(page).filter((example) => !covered.includes(example)),
-      page,
-    ).toEqual([]);
-  }
+  const left = withExamples.flatMap((page) => {
+    const covered = [...tested, ...NOT_RUN].filter((path) => path.split("#")[0] === page).flatMap(examplesOf);
+    return examplesOf(page).flatMap((example) => (covered.includes(example) ? [] : [{ page, example }]));
+  });
+  expect(left).toEqual([]);
 });
 
-test("the tests of enlist run each example of the pages that they share", () => {
-  const tests = globSync("test/integration/databases/enlist/**/*.test.ts", { cwd: root }).map(read).join("\n");
-  const taken = [...tests.matchAll(/(?:runExample|exampleWith)\("([^"]+)"/g)].map(([, words = ""]) => words);
-  const examples = sharedExamples();
-  expect(new Set(taken.map((words) => examples.find((each) => each.includes(words))))).toEqual(new Set(examples));
+test("each section that is listed has an example", () => {
+  expect([...tested, ...NOT_RUN].filter((path) => examplesOf(path).length === 0)).toEqual([]);
 });
 
 test("each file or folder of the repository that a page names is there", () => {

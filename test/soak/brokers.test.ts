@@ -16,6 +16,7 @@ import { examplesOf } from "../system/manual/page.ts";
 import { eventually, main, progresses } from "../system/processes.ts";
 import { kafkaClient, rabbitClient } from "./broker-clients.ts";
 import { Supervised } from "./supervised.ts";
+import * as manual from "../support/manual.ts";
 
 const EVENTS = Number(process.env["EVENTS"] ?? 10_000);
 const ORDERS = Array.from({ length: EVENTS }, (_, order) => order);
@@ -31,7 +32,7 @@ import { enlist } from "nemcon/orm";
 
 const pool = new pg.Pool({ connectionString: process.env.DATABASE, max: 24 }).on("error", console.error);
 const service = enlist(pool, { client: connect(process.env.COORDINATOR), participant: "shop" });
-${examplesOf("examples/recipes/brokers.md").join("\n")}`;
+${examplesOf(manual.brokersRecipe).join("\n")}`;
 
 function judge(effects: readonly number[]) {
   const missing = new Set(ORDERS);

@@ -14,6 +14,7 @@ import {
 } from "../../support/database-servers.ts";
 import { pageOf } from "../../system/manual/page.ts";
 import { add, ADD, ExternalCluster } from "./cluster.ts";
+import * as manual from "../../support/manual.ts";
 
 for (const kind of inSoak ? allServerKinds : serverKinds)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
@@ -52,7 +53,7 @@ for (const kind of inSoak ? allServerKinds : serverKinds)
       async (state) => {
         const { cluster, bank, api } = await oneBank();
         const pay = (timeoutMs = 20_000) => cluster.client.submit({ key: "pay-1", branches: [add("a", 1)], timeoutMs });
-        const command = pageOf("docs/use/testing.md#after-recreating-a-database")("operator reset");
+        const command = pageOf(manual.recreatedDatabase)("operator reset");
         const [, ...words] = command
           .trim()
           .split(" ")

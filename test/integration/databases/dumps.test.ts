@@ -9,6 +9,7 @@ import { pageOf } from "../../system/manual/page.ts";
 import { Terminal } from "../../system/manual/terminal.ts";
 import { add, ExternalCluster, until } from "./cluster.ts";
 import { ownershipAt } from "./sql-parts.ts";
+import * as manual from "../../support/manual.ts";
 
 const loginAt = ({ port }: DatabaseServer): string => `--no-defaults -uroot -h127.0.0.1 -P${port}`;
 const doctor = async (url: string) => (await nemcon(["doctor", "--database", url])).stdout;
@@ -72,7 +73,7 @@ describe.skipIf(isMissing("mariadb"))("on mariadb", () => {
         .then(() => primary().kill())
         .then(() => primary().start())
         .then(() => cluster.serve("a"));
-    const steps = pageOf("docs/use/databases.md#the-binary-log")("mysqldump");
+    const steps = pageOf(manual.binaryLog)("mysqldump");
     const dumped = terminal.run(steps.replaceAll(/shop(?!\.)/g, database));
     const waiting = "SELECT 1 FROM information_schema.processlist WHERE info LIKE '%SHARE MODE'";
     await until("the dump waits for the branch", async () => (await primary().sql("", waiting)).length > 0);

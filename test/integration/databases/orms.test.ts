@@ -12,16 +12,14 @@ import { nodeOrms, runIn } from "../../support/orms.ts";
 import { pageOf } from "../../system/manual/page.ts";
 import { enlistedShop } from "./enlist/shop.ts";
 import { stockOn } from "./stock.ts";
+import * as manual from "../../support/manual.ts";
 
 const PROGRAMS = ["enlisted.mts", "orm-work.mts"];
 
 /** A folder with all programs. The test fails if they leave out an example of the page. */
 function project(): string {
   const folder = ownFolder();
-  const take = pageOf(
-    "docs/use/orms.md#a-callee-and-a-caller#setting-up",
-    "docs/reference/joined-requests.md#shared-queues",
-  );
+  const take = pageOf(manual.orms, manual.sharedQueues);
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));
   return folder;
 }

@@ -16,6 +16,7 @@ import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { outboxDefinition } from "../../support/outbox.ts";
 import { examplesOf } from "../../system/manual/page.ts";
+import * as manual from "../../support/manual.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-outbox-"));
 const listen = "127.0.0.1:0";
@@ -225,7 +226,7 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
 
   test.skipIf(isAbsent)("the manual's inbox takes each id once", async () => {
     const database = `${kind}_inbox`;
-    const [definition = "", ...inserts] = examplesOf("docs/use/sidecar.md#the-inbox")
+    const [definition = "", ...inserts] = examplesOf(manual.inbox)
       .join()
       .match(/(CREATE|INSERT)[^;]*/g)!;
     const noting = inserts[dialect === "mariadb" ? 1 : 0]!;

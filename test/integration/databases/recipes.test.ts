@@ -9,6 +9,7 @@ import { isMissing, startServer, type DatabaseServer } from "../../support/datab
 import { javaOrms, pythonOrms, runIn, type CommandLine } from "../../support/orms.ts";
 import { pageOf } from "../../system/manual/page.ts";
 import { expectRules, stockOn } from "./stock.ts";
+import * as manual from "../../support/manual.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const PROGRAMS = ["with_sqlalchemy.py", "with_django.py", "Boot.java", "Tenants.java"];
@@ -43,10 +44,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
 
   test("the Python package, installed as its page says, runs the page's examples", async () => {
     const folder = ownFolder();
-    const take = pageOf(
-      "python/README.md#setting-up#sentry#begin-a-transaction#explicit-tickets",
-      "examples/recipes/locks.md#in-python",
-    );
+    const take = pageOf(manual.pythonSetUp, manual.pythonLocksRecipe);
     const [python] = await pythonOrms();
     mkdirSync(join(folder, "node_modules"));
     symlinkSync(root, join(folder, "node_modules", "nemcon"));
@@ -54,10 +52,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const PATH = [dirname(python), process.env["PATH"]].join(delimiter);
     await runIn(folder, ["sh", "-c", `${take("pip install").trim()} --target installed`], { PATH });
     writeFileSync(join(folder, "test_page.py"), programOf("python_page.py", take));
-    const messaging = programOf(
-      "python_messaging_page.py",
-      pageOf("python/README.md#messages#idempotency-keys#work-after-the-decision#the-hooks-of-orms"),
-    );
+    const messaging = programOf("python_messaging_page.py", pageOf(manual.pythonEffects));
     writeFileSync(join(folder, "test_messaging_page.py"), messaging);
     const { cluster, url, orders, sidecar } = await withOrders();
     const flags = ["--quiet", "--exitfirst", "--tb=short", "-p", "no:cacheprovider"];

@@ -18,14 +18,13 @@ import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../
 import { serveHttp } from "../../support/http-server.ts";
 import { installed, NPM_INSTALL, pythonOrms, runIn } from "../../support/orms.ts";
 import { examplesOf } from "../../system/manual/page.ts";
+import * as manual from "../../support/manual.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const stubs = join(root, "test", "node", "enlist", "stubs");
 const SOURCES = "--conditions=nemcon-source";
 const example = (name: string): string =>
-  ["node/enlist/README.md#testing", "python/README.md#testing"]
-    .flatMap(examplesOf)
-    .find((each) => each.includes(name)) ?? "";
+  [manual.nodeTesting, manual.pythonTesting].flatMap(examplesOf).find((each) => each.includes(name)) ?? "";
 
 async function opened(options: TestClusterOptions) {
   const cluster = await testCluster(options);

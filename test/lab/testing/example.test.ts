@@ -5,8 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { textOf } from "../../system/manual/page.ts";
+import * as manual from "../../support/manual.ts";
 
-const page = textOf("node/client/README.md#a-simulated-cluster");
+const page = textOf(manual.simulatedCluster);
 const source = [...page.matchAll(/```ts\n(.*?)```/gsu)]
   .map(([, example = ""]) => example)
   .join("\n")

@@ -25,11 +25,12 @@ import type { CommandLine } from "../../support/orms.ts";
 import { service } from "../tickets/services.ts";
 import { programs } from "./programs.ts";
 import { coveredWith, inSoak } from "../../support/counts.ts";
+import * as manual from "../../support/manual.ts";
 
 const KILLS = Number(process.env["KILLS"] ?? (inSoak ? 36 : 2));
 const PROTOCOLS = ["2pc", "3pc", "paxos-commit"];
 const TIMEOUT_MS = 900_000;
-const page = readFileSync(new URL("../../../examples/recipes/protos.md", import.meta.url), "utf8");
+const page = readFileSync(new URL(`../../../${manual.protosRecipe}`, import.meta.url), "utf8");
 const random = new SeededRandom(Number(process.env["SEED"] ?? 1));
 
 const move = (id: number, amount: number) => ({ call: "move", arguments: { id, amount } });

@@ -10,6 +10,7 @@ import SqliteDatabase from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { textOf } from "../manual/page.ts";
 import { Cluster, eventually } from "../processes.ts";
+import * as manual from "../../support/manual.ts";
 
 const root = new URL("../../../", import.meta.url);
 
@@ -29,7 +30,7 @@ test("a service runs everything itself", async () => {
   const bank = new SqliteDatabase(join(directory, "bank.db"));
   shop.exec("CREATE TABLE stock (id INTEGER PRIMARY KEY, left INTEGER); INSERT INTO stock VALUES (7, 5)");
   bank.exec("CREATE TABLE account (id INTEGER PRIMARY KEY, cents INTEGER); INSERT INTO account VALUES (1, 1000)");
-  writeFileSync(join(directory, "service.mts"), exampleOf("node/client/README.md#embedding", "nemcon/embedded"));
+  writeFileSync(join(directory, "service.mts"), exampleOf(manual.embedding, "nemcon/embedded"));
   const printed = await promisify(execFile)(process.execPath, ["service.mts"], { cwd: directory });
   expect(printed).toEqual({ stdout: "committed\n", stderr: "" });
   expect(shop.prepare("SELECT left FROM stock").pluck().get()).toBe(4);
@@ -48,7 +49,7 @@ test("what a function of the service chose at random is committed after a kill -
   });
   database.exec(`CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance INTEGER); INSERT INTO checking VALUES (1, 100);
     CREATE TABLE payments (id TEXT PRIMARY KEY, customer INTEGER, amount INTEGER)`);
-  const source = exampleOf("node/client/README.md#operations-as-functions", "nemcon/participant");
+  const source = exampleOf(manual.operationsAsFunctions, "nemcon/participant");
   const own = `coordinators: ["${cluster.coordinator.address}"], listen: "127.0.0.1:0"`;
   writeFileSync(join(cluster.directory, "service.mts"), source.replace('coordinators: ["127.0.0.1:7410"]', own));
   const start = async (): Promise<ChildProcess> => {

@@ -15,6 +15,7 @@ import { pageOf } from "../manual/page.ts";
 import { eventually } from "../processes.ts";
 import { launch } from "../../support/launch.ts";
 import { inSoak } from "../../support/counts.ts";
+import * as manual from "../../support/manual.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-sidecar-"));
 let cluster: Dev;
@@ -52,7 +53,7 @@ const sqlite = fileURLToPath(import.meta.resolve("better-sqlite3"));
 
 test("with the manual's command, the first migration finds no tables, and the participant serves those it makes", async () => {
   const cwd = mkdtempSync(join(directory, "first-"));
-  const command = pageOf("docs/use/databases.md#other-programs")("migrate deploy")
+  const command = pageOf(manual.otherPrograms)("migrate deploy")
     .replace("npx prisma migrate deploy", "node migrate.cjs")
     .replaceAll("nemcon", `node ${main}`)
     .replaceAll("orders.db", "migrated.db")

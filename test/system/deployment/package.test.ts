@@ -32,6 +32,7 @@ import { ownFolder } from "../../node/enlist/service.ts";
 import { dev, type Ready } from "../dev.ts";
 import { build, isIgnored, type BuiltImage } from "./image.ts";
 import { BOTH_WAYS_PRINTS, bothWays, JEST_FILE, JEST_FIXTURE_FILE, TYPED_FILE } from "./loading.ts";
+import * as manual from "../../support/manual.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "nemcon-package-"));
@@ -295,7 +296,7 @@ test("the manual's line installs a project from its lock file without Python", a
   const project = join(directory, "locked");
   const sources = [join(nemcon, "..", "..", "package*.json"), join(directory, "package", "nemcon", "*.tgz")];
   for (const file of globSync(sources)) cpSync(file, join(project, basename(file)));
-  const [line] = /^npm ci .*/m.exec(readFileSync(join(root, "docs/use/installing.md"), "utf8")) ?? [];
+  const [line] = /^npm ci .*/m.exec(readFileSync(join(root, manual.installing), "utf8")) ?? [];
   const env = { ...process.env, NODE_GYP_FORCE_PYTHON: join(directory, "missing"), npm_config_prefer_offline: "true" };
   await run("sh", ["-ec", String(line)], { cwd: project, env });
   const program = 'new (require("./node_modules/better-sqlite3"))(":memory:").open';

@@ -6,9 +6,10 @@ import { expect, test } from "vitest";
 import { copySources, editRegistry } from "../../support/source-copy.ts";
 import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 test("one folder and one entry bring a variant into explore, simulate, check and compare", async () => {
-  const page = pageOf("docs/internals/adding-a-protocol.md");
+  const page = pageOf(manual.addingProtocol);
   const terminal = new Terminal();
   const clone = join(terminal.directory, "clone");
   copySources(clone);

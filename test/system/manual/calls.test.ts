@@ -20,6 +20,7 @@ import { isMissing } from "../../support/database-servers.ts";
 import { installed, NPM_INSTALL } from "../../support/orms.ts";
 import { supportPackages } from "../../support/queues.ts";
 import { examplesOf } from "./page.ts";
+import * as manual from "../../support/manual.ts";
 
 const PROTO = `syntax = "proto3"; package shop;
 message Item { string id = 1; }
@@ -28,7 +29,7 @@ service Shop { rpc Sell (Item) returns (Item); }`;
 const ITEM = "\n\u0001a";
 
 const example = (words: string) =>
-  ["docs/use/calls.md", "node/enlist/README.md#grpc-servers"].flatMap(examplesOf).find((each) => each.includes(words))!;
+  [manual.calls, manual.grpcServers].flatMap(examplesOf).find((each) => each.includes(words))!;
 
 /** @param given the variables that the code uses @param result the variable to return */
 function run(code: string, given: Readonly<Record<string, unknown>>, result: string): Promise<Untyped> {

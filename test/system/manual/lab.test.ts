@@ -4,10 +4,11 @@ import { expect, test } from "vitest";
 import { pageOf, readmeCommand } from "./page.ts";
 import { Terminal } from "./terminal.ts";
 import { inSoak } from "../../support/counts.ts";
+import * as manual from "../../support/manual.ts";
 
 test("simulating, drawing, exploring and comparing", async () => {
   const terminal = new Terminal();
-  const page = pageOf("docs/internals/lab.md");
+  const page = pageOf(manual.lab);
   expect(await terminal.run(page("nemcon simulate"))).toContain("VALID");
   expect(await terminal.run(page("--workload tickets"))).toContain("VALID");
   expect(await terminal.run(page("--workload convoys"))).toContain("VALID");
@@ -15,7 +16,7 @@ test("simulating, drawing, exploring and comparing", async () => {
   expect(await terminal.run(page("nemcon check"))).toContain("forced write");
   expect(await terminal.run(page("nemcon explore"))).toContain("288");
 
-  const comparing = pageOf("docs/use/comparing.md");
+  const comparing = pageOf(manual.comparing);
   expect(await terminal.run(comparing("--simulated"))).toContain("paxos-commit");
   const compare = comparing("--quick");
   expect(readmeCommand("compare").replace(/ +#.*/, "")).toBe(compare);

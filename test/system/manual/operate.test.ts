@@ -3,6 +3,7 @@
 import { expect, test } from "vitest";
 import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 const tables = (...names: string[]): string =>
   names.map((name) => `sqlite3 ${name}.db "CREATE TABLE item (id INTEGER PRIMARY KEY)"`).join("\n");
@@ -11,8 +12,8 @@ const INSERT = '"INSERT INTO item DEFAULT VALUES"';
 const PATIENT = "--links-ping-timeout-ms 600000";
 
 test("a machine of a cluster, its callers, and servers one by one", async () => {
-  const deployment = pageOf("docs/operate/deployment.md#one-process-on-each-machine#servers-one-by-one");
-  const security = pageOf("docs/operate/security.md");
+  const deployment = pageOf(manual.servers);
+  const security = pageOf(manual.security);
   const machine = new Terminal();
   await machine.save(`${deployment("machines:")}callers: callers.yaml\nwal: { extendBytes: 1MB }\n`);
   await machine.save(security("others:"));
@@ -32,7 +33,7 @@ test("a machine of a cluster, its callers, and servers one by one", async () => 
 
 test("an acceptor, a coordinator and two participants are lost, one after the other", async () => {
   const terminal = new Terminal();
-  const page = pageOf("docs/operate/recovery.md");
+  const page = pageOf(manual.recovery);
   // test/system/recovery/one-machine.test.ts runs these.
   for (const words of ["stock.db --restore", "litestream replicate", "litestream restore"]) page(words);
   const start = (name: string, command: string, port: number) =>

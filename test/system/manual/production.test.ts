@@ -9,6 +9,7 @@ import { hasManyLoopbacks } from "../deployment/containers.ts";
 import { managedWithStandby, restartWith, upgrade } from "./managed-postgres.ts";
 import { examplesOf, pageOf, textOf, withChanges } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const startPage = (words: string): string => examplesOf("docs/start/node.md").find((each) => each.includes(words))!;
@@ -19,7 +20,7 @@ test.skipIf(!hasManyLoopbacks)(
   { timeout: 600_000 },
   async () => {
     const { postgres, standby } = await managedWithStandby();
-    const [, setting = "", value = ""] = /^Set `(\w+)` to (\d+)/m.exec(textOf("docs/operate/production.md")) ?? [];
+    const [, setting = "", value = ""] = /^Set `(\w+)` to (\d+)/m.exec(textOf(manual.production)) ?? [];
     for (const server of [standby, postgres]) await restartWith(server, setting, value);
     const programs = String(await postgres.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
     const terminal = new Terminal();
@@ -33,7 +34,7 @@ test.skipIf(!hasManyLoopbacks)(
 
     await terminal.run(`ln -s ${root}node_modules/pg node_modules/pg; cp ${root}docs/prometheus-rules.yaml .
     export PATH=${programs}:$PATH DB=127.0.0.1:${postgres.port} PG=postgres://admin:admin@127.0.0.1:${postgres.port} NEMCON_LISTEN=127.0.0.1:7410`);
-    const page = pageOf("docs/operate/production.md");
+    const page = pageOf(manual.production);
     const doctor = page("nemcon doctor");
     await terminal.run(page("CREATE DATABASE"));
     expect(await terminal.run(doctor)).toMatch(/^ok +connections .* keeps 8 at rest, and may take 66 /m);

@@ -4,12 +4,13 @@ import { expect, onTestFinished, test } from "vitest";
 import { startServer } from "../../support/database-servers.ts";
 import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 test("replicas start in one directory, are listed, and their journal moves out", async () => {
   const postgres = await startServer("postgres");
   onTestFinished(() => postgres.close());
   for (const database of ["nemcon", "orders"]) await postgres.create(database, "SELECT 1");
-  const [terminal, page] = [new Terminal(), pageOf("docs/operate/deployment.md#replicas")];
+  const [terminal, page] = [new Terminal(), pageOf(manual.replicas)];
   const address = `export NEMCON_COORDINATOR=127.0.0.1:7410 PG=postgres://postgres@127.0.0.1:${postgres.port}\n`;
   const script = `${address}${page("--journal database")}
     until nemcon tx submit --on orders "SELECT 1" 2>&1; do sleep 0.5; done

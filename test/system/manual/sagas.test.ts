@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { examplesOf } from "./page.ts";
+import * as manual from "../../support/manual.ts";
 
 const folder = fileURLToPath(new URL("../../../examples/sagas", import.meta.url));
 
@@ -66,7 +67,7 @@ test.concurrent("a try, confirm or cancel that is repeated or late takes effect 
 test("the page on sagas quotes the programs that run", () => {
   const oneLine = (text: string): string => text.replaceAll(/\s+/g, " ");
   const programs = globSync(join(folder, "*/*.mts")).map((file) => oneLine(readFileSync(file, "utf8")));
-  const examples = examplesOf("examples/sagas/README.md").map(oneLine);
+  const examples = examplesOf(manual.sagas).map(oneLine);
   expect(examples).not.toEqual([]);
   expect(examples.filter((example) => !programs.some((program) => program.includes(example)))).toEqual([]);
 });

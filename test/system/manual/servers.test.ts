@@ -9,6 +9,7 @@ import { startServer } from "../../support/database-servers.ts";
 import { nodeOrms } from "../../support/orms.ts";
 import { examplesOf, pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 const asInstalled = { max_prepared_transactions: null };
 const pg = fileURLToPath(new URL("../../../node_modules/pg", import.meta.url));
@@ -71,7 +72,7 @@ test("one transaction over PostgreSQL as it is installed, and MariaDB", async ()
   const terminal = new Terminal();
   terminal.replaced.set("postgres://app@127.0.0.1/orders", postgres.urlOf("orders"));
   terminal.replaced.set("mariadb://app@127.0.0.1/stock", mariadb.urlOf("stock"));
-  const page = pageOf("docs/use/databases.md#a-first-transaction");
+  const page = pageOf(manual.firstTransaction);
   await terminal.dev(page("nemcon dev"));
   await terminal.run(page("tx submit"));
   expect(await postgres.sql("orders", "SELECT id FROM orders")).toEqual([["4711"]]);

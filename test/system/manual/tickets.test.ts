@@ -5,6 +5,7 @@ import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { startServer } from "../../support/database-servers.ts";
 import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 const CLIENT = 'import { connect } from "nemcon";\nconst client = connect("127.0.0.1:7410");\n';
 
@@ -17,10 +18,7 @@ test("a service joins with its own connection, with the library, and over HTTP",
   const port = String((await freePorts(1))[0]);
   const participants = ["orders", "stock"].map((name) => `--participant ${name}=${postgres.urlOf(name)}`).join(" ");
   await terminal.dev(`nemcon dev --acceptors 0 --coordinators 1 ${participants}`);
-  const page = pageOf(
-    "node/client/README.md#calling-a-service-with-a-ticket",
-    "docs/reference/tickets.md#the-callee-on-postgresql#the-callee-through-the-coordinator#without-the-library",
-  );
+  const page = pageOf(manual.clientTickets, manual.tickets);
   const pool = `import { createServer } from "node:http";\nimport pg from "${import.meta.resolve("pg")}";
     const pool = new pg.Pool({ connectionString: "${postgres.urlOf("stock")}" });\n`;
   const order = `${pool}${CLIENT}${page("createServer")}${page(".fetch(")}process.exit();`;

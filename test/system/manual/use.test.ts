@@ -11,6 +11,7 @@ import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { natsProgram, NatsServer } from "../../support/nats.ts";
 import { pageOf } from "./page.ts";
 import { Terminal } from "./terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 const example = (file: string): string => readFileSync(new URL(`../../../examples/${file}`, import.meta.url), "utf8");
 const SMALL = "nemcon dev --acceptors 0 --coordinators 1";
@@ -20,19 +21,19 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   const terminal = new Terminal();
   await terminal.dev(`${SMALL} --customers 10`);
 
-  const client = pageOf("node/client/README.md#connecting#a-whole-transaction-in-one-call#step-by-step");
+  const client = pageOf(manual.client);
   await terminal.save(client("connect(") + client("submit(") + client("transact("), "client.mts");
   expect(await terminal.run("node client.mts")).toMatch(/^\[ \{ balance: \d+ \} \]\n\d+\n$/);
 
   // Before the sidecars below end, which is a problem for the console.
-  expect(await terminal.run(pageOf("docs/operate/operations.md#the-console")(".problems"))).toMatch(/^true$/m);
+  expect(await terminal.run(pageOf(manual.clusterConsole)(".problems"))).toMatch(/^true$/m);
 
-  const http = pageOf("docs/use/sidecar.md#the-http-api");
+  const http = pageOf(manual.httpApi);
   expect(await terminal.run(http("Idempotency-Key"))).toContain('"outcome":"committed"');
   expect(await terminal.run(http("/begin"))).toMatch(/"rows":\[\[-?\d+\]\].*"outcome":"committed"/s);
   expect(await terminal.run(http("/messages"))).toMatch(/"committed".*"body":\{"customer":1\}.*"operation":\{"take":/s);
 
-  const sidecar = pageOf("examples/transfer/README.md");
+  const sidecar = pageOf(manual.transfer);
   const app = example("transfer/app.py");
   await terminal.save(app);
   const twice = sidecar("nemcon sidecar").repeat(2);
@@ -41,22 +42,19 @@ test("the library, HTTP, the sidecar, defined operations and monitoring", async 
   await terminal.save(app + sidecar("from turns"));
   expect(await terminal.run(twice)).toContain("[(1, 'lamp'), (2, 'desk')]");
 
-  const defined = pageOf("docs/reference/applications.md#operations-in-sql");
+  const defined = pageOf(manual.operationsInSql);
   await terminal.save(defined("otherwise"));
   await terminal.run(`sqlite3 payments.db "CREATE TABLE checking (customer INTEGER PRIMARY KEY, balance);
     INSERT INTO checking VALUES (1, 100); CREATE TABLE ledger (customer, delta)"`);
   await terminal.run(defined("nemcon participant"));
   expect(await terminal.run(defined("--call"))).toContain("committed");
 
-  expect(await terminal.run(pageOf("docs/operate/operations.md#what-to-monitor")("in-doubt"))).toMatch(/^true$/m);
+  expect(await terminal.run(pageOf(manual.monitoring)("in-doubt"))).toMatch(/^true$/m);
 });
 
 test("keys, messages, locks and relays", async () => {
   const terminal = new Terminal();
-  const page = pageOf(
-    "docs/use/messaging.md#in-an-enlisted-service#with-the-client#managing-topics#locks",
-    "docs/use/keys.md#with-the-client",
-  );
+  const page = pageOf(manual.messaging, manual.keysWithClient);
   // test/integration/databases/enlist/consume.test.ts runs these two.
   page("service.atomic");
   page("service.consume");
@@ -103,7 +101,7 @@ test("keys, messages, locks and relays", async () => {
   terminal.replaced.set("https://example.com", `http://127.0.0.1:${(hook.address() as AddressInfo).port}`);
   terminal.replaced.set("127.0.0.1:4222", nats.address);
   await terminal.run("nemcon tx submit --send shop orders '{}'");
-  await terminal.run(pageOf("docs/use/brokers.md#relays")("nemcon relay"));
+  await terminal.run(pageOf(manual.relays)("nemcon relay"));
   await expect.poll(() => events).toContainEqual(expect.stringMatching(/^v1,/));
   await expect.poll(async () => (await streams.info("shop")).state.messages).toBeGreaterThan(0);
 
@@ -120,7 +118,7 @@ test("a migration of an SQLite file runs through the operator's command", async 
   await terminal.save(
     '# manage.py\nimport sqlite3\nsqlite3.connect("orders.db").execute("ALTER TABLE orders ADD item")',
   );
-  const command = pageOf("docs/use/sqlite.md#changing-a-schema")("operator migrate");
+  const command = pageOf(manual.changingSchemas)("operator migrate");
   await terminal.run(command.replace("python ", "python3 "));
   expect(await terminal.run("sqlite3 orders.db .schema")).toContain("item");
 });

@@ -9,6 +9,7 @@ import { Terminal } from "../manual/terminal.ts";
 import { posting, Shop } from "./shop.ts";
 import { REPLICATING, type Side, type Stack } from "./side.ts";
 import type { Moment } from "./wire.ts";
+import * as manual from "../../support/manual.ts";
 
 type Victim = "service" | "participant" | "coordinator" | "server" | "primary";
 type Kill = readonly [Victim, Stack, Moment, sender: "service" | "participant", statement: string];
@@ -62,7 +63,7 @@ describe.skipIf(isMissing("mysql"))("no order is lost or doubled, and nothing st
     const at = (tool: string, port: number) =>
       `${condaPrograms("mysql-client")}/${tool} --no-defaults -uroot -h127.0.0.1 -P${port}`;
     for (const tool of ["mysql", "mysqldump"]) await terminal.run(`${tool}() { ${at(tool, side.primary.port)} "$@"; }`);
-    const dump = pageOf("docs/use/databases.md#the-binary-log")("mysqldump");
+    const dump = pageOf(manual.binaryLog)("mysqldump");
     await expectWholeDuring(async () => {
       // The manual says to run them again after a deadlock.
       await terminal.run(`until (\n${dump}\n); do :; done`);

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { outboxDefinition } from "../../support/outbox.ts";
 import { examplesOf } from "../manual/page.ts";
 import { Terminal } from "../manual/terminal.ts";
+import * as manual from "../../support/manual.ts";
 
 const DEV = "nemcon dev --acceptors 0 --coordinators 1";
 
@@ -34,7 +35,7 @@ test("the example in Go sends and consumes, as the manual runs it", async () => 
   const terminal = await withCluster();
   cpSync(new URL("../../../examples/outbox", import.meta.url), terminal.directory, { recursive: true });
   // frameworks.test.ts and the integration test of outboxes run the section's other examples.
-  const [commands = ""] = examplesOf("docs/use/sidecar.md#messages-by-two-tables");
+  const [commands = ""] = examplesOf(manual.messagesByTables);
   await terminal.run(commands);
   await terminal.until("sqlite3 warehouse.db 'SELECT * FROM parcels'", "1|lamp");
   await terminal.run("command curl --silent --request DELETE http://127.0.0.1:7481/orders/1");

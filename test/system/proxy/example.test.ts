@@ -11,6 +11,7 @@ import { launch } from "../../support/launch.ts";
 import { examplesOf, pageOf } from "../manual/page.ts";
 import { Application } from "./application.ts";
 import { at, placesFor, Sidecars } from "./sidecars.ts";
+import * as manual from "../../support/manual.ts";
 
 test("a shop in Python and a stock in Node commit once for a key, and abort together", async () => {
   const command = examplesOf("README.md").find((each) => each.includes("npm run proxy")) ?? "false";
@@ -42,7 +43,7 @@ test.skipIf(isFrameworkMissing("rails"))("the manual's command makes a Rails app
     7501: shop.calls["stock"],
     3001: stock.application,
   };
-  const command = pageOf("docs/use/sidecar.md#transactions-by-a-proxy")("--atomic");
+  const command = pageOf(manual.proxy)("--atomic");
   const words = command
     .replaceAll(/\b\d{4}\b/g, (port) => String(ports[port]))
     .split(/[\s\\]+/)

@@ -19,6 +19,7 @@ import { launch, type Running } from "../../support/launch.ts";
 import { examplesOf, pageOf } from "../manual/page.ts";
 import { Terminal } from "../manual/terminal.ts";
 import { eventually } from "../processes.ts";
+import * as manual from "../../support/manual.ts";
 
 const NAMES = ["orders", "stock"];
 const TABLE = "CREATE TABLE item (id INTEGER PRIMARY KEY)";
@@ -455,7 +456,7 @@ test.skipIf(litestream === null && !inCi)(
   "the manual's steps move two files to another machine by Litestream",
   async () => {
     const terminal = new Terminal();
-    const page = pageOf("docs/operate/recovery.md#one-machine");
+    const page = pageOf(manual.recoveryOnOneMachine);
     const serve = "nemcon serve orders=orders.db stock=stock.db --listen 127.0.0.1:7410 --log-level warn &";
     const insert = "'INSERT INTO item DEFAULT VALUES'";
     const submit = `nemcon tx submit --coordinator 127.0.0.1:7410 --on orders ${insert} --on stock ${insert}`;

@@ -12,6 +12,7 @@ import { carelessCaller, sharedOrms, type Ending, type Untyped } from "../../int
 import { shared } from "../../node/enlist/shared.ts";
 import { examplesOf } from "../manual/page.ts";
 import { openSite } from "./site.ts";
+import * as manual from "../../support/manual.ts";
 
 const need = sharedOrms("knex", "typeorm", "kysely");
 const site = shared("own-connection", () => openSite("CREATE TABLE item (id INTEGER PRIMARY KEY, n)"));
@@ -284,7 +285,7 @@ test("Kysely streams beside writes, and reads committed rows beside its open tra
 
 test("the manual's line enlists Knex, whose synchronous connection refuses a joined request", async () => {
   const knex = knexOver();
-  const line = examplesOf("docs/use/orms.md#on-sqlite")[0]!.replace(/^import .*/, "");
+  const line = examplesOf(manual.ormsOnSqlite)[0]!.replace(/^import .*/, "");
   const service = runInNewContext(`${line}; service`, { enlist, knex, client: site().client });
   const direct = async () => (await knex.client.acquireConnection()).prepare(COUNT);
   expect(await joined(service, "commit", direct)).toEqual(["aborted", expect.stringContaining("Synchronous calls")]);

@@ -13,8 +13,9 @@ import { isMissing } from "../../support/database-servers.ts";
 import { pythonOrms } from "../../support/orms.ts";
 import { examplesOf } from "../manual/page.ts";
 import { firstOutput } from "../../support/first-output.ts";
+import * as manual from "../../support/manual.ts";
 
-const example = (words: string) => examplesOf("python/README.md#calls").find((each) => each.includes(words))!;
+const example = (words: string) => examplesOf(manual.pythonCalls).find((each) => each.includes(words))!;
 
 describe.skipIf(isMissing("postgres"))("gRPC between languages", () => {
   const shops = sharedShops();

@@ -13,9 +13,9 @@ import { runIn, type CommandLine } from "../../support/orms.ts";
 import { nodeQueues, pythonQueues } from "../../support/queues.ts";
 import { examplesOf } from "../manual/page.ts";
 import { main } from "../processes.ts";
+import * as manual from "../../support/manual.ts";
 
-const example = (words: string): string =>
-  examplesOf("examples/recipes/job-queues.md").find((each) => each.includes(words))!;
+const example = (words: string): string => examplesOf(manual.jobQueuesRecipe).find((each) => each.includes(words))!;
 
 /** Each program sets its queue up, and adds a job if it has a ticket. */
 const inNode = (queue: string, route: string): string => `

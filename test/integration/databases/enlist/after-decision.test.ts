@@ -19,6 +19,7 @@ import { until } from "../cluster.ts";
 import { runExample } from "./examples.ts";
 import { sharedRoutes } from "./routes.ts";
 import { enlistedShop } from "./shop.ts";
+import * as manual from "../../../support/manual.ts";
 
 type WithLock = <T>(key: string, job: () => Promise<T>) => Promise<T>;
 
@@ -31,7 +32,7 @@ function lockOf(service: Service): Promise<WithLock> {
     released = promise;
     return turn;
   };
-  return runExample("function withLock", { service, acquire }, "withLock");
+  return runExample(manual.nodeLocksRecipe, { service, acquire }, "withLock");
 }
 
 describe.skipIf(isMissing("postgres"))("afterDecision", () => {
@@ -93,7 +94,7 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
       const tx = await undecided(on, () => (late = on.service.bind(() => on.put("a").then(() => on.put("b")))));
       const steps: string[] = [];
       void late().then(() => steps.push("written"));
-      const closing = runExample("drain", {
+      const closing = runExample(manual.shuttingDown, {
         service: on.service,
         pool: { end: () => steps.push("ended") },
         client: { close: () => steps.push("closed") },
@@ -115,7 +116,7 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
     const warnings = watchWarnings();
     const cache = new Set(["prices"]);
     const [log, remove] = [vi.fn<(...given: unknown[]) => void>(), vi.fn<(...given: unknown[]) => void>()];
-    void runExample("cache.delete", { service, cache, releaseLock: log, uploads: { remove }, file: "" });
+    void runExample(manual.workAfterDecision, { service, cache, releaseLock: log, uploads: { remove }, file: "" });
     expect([cache.size, log.mock.calls, remove.mock.calls]).toEqual([0, [["committed"]], []]);
     service.afterDecision(refuse);
     await service.drain();

@@ -10,6 +10,7 @@ import { isMissing, startServer, type ServerKind } from "../../../support/databa
 import { nodeOrms, runIn } from "../../../support/orms.ts";
 import { pageOf } from "../../../system/manual/page.ts";
 import { ExternalCluster } from "../cluster.ts";
+import * as manual from "../../../support/manual.ts";
 
 const PROGRAMS = ["branch-caller.mts", "branch-mysql.mts", "branch-postgres.mts", "branch-sqlite.mts", "orm-work.mts"];
 const ITEM = "CREATE TABLE item (id VARCHAR(20) PRIMARY KEY, n INT)";
@@ -28,11 +29,7 @@ const MODELS = `model item {\n  id String @id\n}\nmodel kinds {\n${KINDS.join("\
 /** @param provider Prisma's name for the database; absent: no program uses Prisma */
 async function project(provider?: string) {
   const folder = ownFolder();
-  const take = pageOf(
-    "docs/use/orms.md#on-mysql-and-mariadb",
-    "node/enlist/README.md#the-branch-route-on-postgresql",
-    "docs/use/orms.md#on-sqlite",
-  );
+  const take = pageOf(manual.ormsOnMysql, manual.branchRoute, manual.ormsOnSqlite);
   // test/system/sqlite/own-connection.test.ts runs this one.
   take("enlist(knex");
   for (const file of PROGRAMS) writeFileSync(join(folder, file), programOf(file, take));

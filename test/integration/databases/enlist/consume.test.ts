@@ -12,6 +12,7 @@ import { until } from "../cluster.ts";
 import { runExample } from "./examples.ts";
 import { sharedRoutes } from "./routes.ts";
 import { takeMessages } from "./servers.ts";
+import * as manual from "../../../support/manual.ts";
 
 async function topicWith(service: Service, ...bodies: string[]) {
   const topic = `t${randomUUID()}`;
@@ -37,8 +38,8 @@ describe.skipIf(isMissing("postgres"))("service.consume", () => {
     const own = shop();
     const { service, pool, value } = own.enlisted(own.asCaller);
     const stop = new AbortController();
-    for (const id of ["a", "b"]) await runExample("service.atomic", { service, pool, id });
-    const consuming = runExample("service.consume", { service, pool, signal: stop.signal });
+    for (const id of ["a", "b"]) await runExample(manual.sending, { service, pool, id });
+    const consuming = runExample(manual.consuming, { service, pool, signal: stop.signal });
     await until("both are copied", async () => (await value("SELECT count(*) FROM item")) === "4");
     stop.abort();
     await consuming;

@@ -11,6 +11,7 @@ import { serveHttp } from "../../../support/http-server.ts";
 import { runExample } from "./examples.ts";
 import { sharedRoutes } from "./routes.ts";
 import { sharedOrms, takeMessages, type Untyped } from "./servers.ts";
+import * as manual from "../../../support/manual.ts";
 
 describe.skipIf(isMissing("postgres"))("effects", () => {
   const { shop, open } = sharedRoutes();
@@ -320,7 +321,7 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
       findActiveTaxRates: () => value("SELECT count(*) FROM item"),
       updateActiveTaxRates: async () => (rates.cached = await rates.findActiveTaxRates()),
     };
-    await runExample("TaxRateService", {
+    await runExample(manual.cachesRecipe, {
       service,
       app: { get: () => rates },
       TaxRateService: null,

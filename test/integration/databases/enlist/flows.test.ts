@@ -12,6 +12,7 @@ import { patchingHttp } from "../../../node/enlist/globals.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { takeMessages } from "./servers.ts";
 import { sharedShops, type Enlisted } from "./shop.ts";
+import * as manual from "../../../support/manual.ts";
 
 const saying = (text: string) => expect.stringContaining(text);
 const RAISE = "UPDATE account SET balance = balance + 1 WHERE id = 1 RETURNING balance";
@@ -91,7 +92,7 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
 
   test("the page's example commits", async () => {
     const { url, client, items, sql } = open();
-    const [callee, caller] = examplesOf("docs/use/calls.md#flows");
+    const [callee, caller] = examplesOf(manual.flows);
     const pool = new Pool({ connectionString: url });
     onTestFinished(() => pool.end());
     const service = compileFunction(`${callee}; return carts`, ["enlist", "pool", "client"])(enlist, pool, client);

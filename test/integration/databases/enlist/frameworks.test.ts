@@ -17,9 +17,10 @@ import { ownFolder } from "../../../node/enlist/service.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { nodeOrms, runIn } from "../../../support/orms.ts";
-import { exampleWith, runExample } from "./examples.ts";
+import { exampleOf, runExample } from "./examples.ts";
 import { sharedOrms, type Untyped } from "./servers.ts";
 import { sharedShops, type Enlisted } from "./shop.ts";
+import * as manual from "../../../support/manual.ts";
 
 const FAILED = '{"data":null,"errors":[{"message":"no"}]}';
 const POST = { method: "POST" };
@@ -65,7 +66,7 @@ test("with the manual's option, Sentry exports no ticket in an error or a trace"
     const send = async (envelope) => Object((sent += JSON.stringify(envelope)));
     const transport = () => ({ send, flush: async () => true });
     const options = { dsn: "http://key@127.0.0.1/1", tracesSampleRate: 1, transport };
-    ${exampleWith("Sentry.init")}
+    ${exampleOf(manual.sentry)}
     const server = createServer((_, response) => response.end(Sentry.captureException(new Error())));
     await once(server.listen(0, "127.0.0.1"), "listening");
     const { TICKET, OTHER } = process.env;
@@ -213,7 +214,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("a gateway that removes the header serves a plain request", async () => {
     const { service } = open();
     const url = await serveHttp((request, response) => {
-      void runExample("delete request", { request });
+      void runExample(manual.privateTickets, { request });
       service.middleware(request, response, () => response.end("plain"));
     });
     expect(await asking(url)(TICKET)).toBe("200 plain");
@@ -254,7 +255,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const on = open();
     const pool = new (need("pg").Pool)({ connectionString: on.url });
     onTestFinished(() => pool.end());
-    const service = await runExample("rollbackIf", { enlist, pool }, "service");
+    const service = await runExample(manual.failuresBelow500, { enlist, pool }, "service");
     const url = await serving({ service, put: (id) => on.put(id, pool) }, (_, response) =>
       response.end('{"ok":false}'),
     );
@@ -338,7 +339,9 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const [, stream] = await joined("abort", () => Readable.from(lazy()));
     await expect((stream as Readable).toArray()).rejects.toThrow("has not committed");
     const intercept = (ticket: string) =>
-      runExample("next.handle", { service, ticket, next, from, lastValueFrom }).then((result) => lastValueFrom(result));
+      runExample(manual.lazyResults, { service, ticket, next, from, lastValueFrom }).then((result) =>
+        lastValueFrom(result),
+      );
     for (const end of ["abort", "commit"] as const) {
       await calling(end, intercept);
       await joined(end, () => (Array as Untyped).fromAsync(lazy()));
@@ -356,7 +359,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     );
     const { transact } = enlisted({ services: { [url]: "shop" } }).service;
     const { createTRPCClient, httpLink, httpBatchLink } = need("@trpc/client");
-    const { api } = await runExample("createTRPCClient", { createTRPCClient, httpLink, url }, "{ api }");
+    const { api } = await runExample(manual.batchedCalls, { createTRPCClient, httpLink, url }, "{ api }");
     const begun = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const together = async (at: number) => {
       begun[at]?.resolve();

@@ -22,6 +22,7 @@ import { examplesOf } from "../../../system/manual/page.ts";
 import { until } from "../cluster.ts";
 import { sharedOrms, sharedServer, takeMessages, type Untyped } from "./servers.ts";
 import { sharedShops } from "./shop.ts";
+import * as manual from "../../../support/manual.ts";
 
 const idempotency = {
   user: (request: Untyped) => request.headers?.authorization ?? request.req?.header("authorization"),
@@ -222,7 +223,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   }
 
   test("the manual's two services each apply the same event once", async () => {
-    const example = examplesOf("docs/use/keys.md").find((each) => each.includes("event.id"));
+    const example = examplesOf(manual.keysOfEvents).find((each) => each.includes("event.id"));
     const apply = compileFunction(`return (async () => { ${example}; return outcome.value; })()`, [
       "service",
       "handle",
@@ -362,7 +363,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const pool = new Pool({ connectionString: url });
     onTestFinished(() => pool.end());
     const app = need("express")().use("/late", need("express").json());
-    const example = examplesOf("docs/use/keys.md").find((each) => each.includes("idempotency:")) ?? "";
+    const example = examplesOf(manual.keysInHeaders).find((each) => each.includes("idempotency:")) ?? "";
     const cors = () => (request: Untyped, response: Untyped, next: () => void) => {
       response.set("access-control-allow-origin", request.headers.origin ?? "*");
       next();
@@ -528,10 +529,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   });
 
   test.each(Object.entries(frameworks))("%s runs a chosen request without a key once, as a whole", async (_, start) => {
-    const example =
-      examplesOf("node/enlist/README.md#sending-from-a-products-hooks").find((each) =>
-        each.includes("atomicRequests"),
-      ) ?? "";
+    const example = examplesOf(manual.sendingFromHooks).find((each) => each.includes("atomicRequests")) ?? "";
     const withOptions = compileFunction(`${example}; return service.atomicRequests`, ["enlist", "pool", "client"]);
     const { when } = withOptions((_pool: unknown, options: unknown) => options);
     const { service, put, local, items, client } = open({

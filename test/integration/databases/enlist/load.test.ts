@@ -13,6 +13,7 @@ import { examplesOf } from "../../../system/manual/page.ts";
 import { until } from "../cluster.ts";
 import { sharedOrms } from "./servers.ts";
 import { sharedShops } from "./shop.ts";
+import * as manual from "../../../support/manual.ts";
 
 const TAKE = "UPDATE account SET balance = balance - 1 WHERE id = 1";
 const several = <T>(length: number, start: (at: number) => Promise<T>) =>
@@ -134,7 +135,7 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
 
   test("the manual's handler answers 503 whether the caller or its callee is full", async () => {
     const [caller, callee] = await two({ waitMs: 500 }, 2);
-    const example = examplesOf("node/enlist/README.md#answering-under-overload")
+    const example = examplesOf(manual.overload)
       .join("")
       .replace(/^import .*/, "");
     const statusOf = compileFunction(`${example}; return statusOf;`, ["service", "NemconError"])(

@@ -10,11 +10,11 @@ import { examplesOf } from "../../../system/manual/page.ts";
 import { ExternalCluster, until } from "../cluster.ts";
 import { sharedServer } from "./servers.ts";
 import { enlistedShop, sharedShops } from "./shop.ts";
+import * as manual from "../../../support/manual.ts";
 
 const KIND = inSoak ? "newest-postgres" : "postgres";
 
-const advice = (words: string): string =>
-  examplesOf("docs/use/brokers.md#job-queues").find((each) => each.includes(words))!;
+const advice = (words: string): string => examplesOf(manual.jobQueues).find((each) => each.includes(words))!;
 const procedure = (head: string, body: string, more = ""): string =>
   `CREATE FUNCTION ${head} RETURNS void LANGUAGE plpgsql ${more} AS $$ BEGIN ${body}; END $$`;
 

@@ -8,6 +8,7 @@ import type { TicketRow } from "../../../support/xa-holder.ts";
 import { pageOf } from "../../../system/manual/page.ts";
 import { until } from "../cluster.ts";
 import { sharedSites, STOCK, TAKE } from "./site.ts";
+import * as manual from "../../../support/manual.ts";
 
 const withoutRelease = ({ last }: TicketRow) => last.replace(/; DO RELEASE_LOCK.*/, "");
 const notJoined = (detail: string) => ({
@@ -35,7 +36,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
 
   test("the query of the packages' page finds a ticket's row", async () => {
     const { client, name, sql } = await site("documented");
-    const query = pageOf("docs/internals/packages.md#joining-and-ending")("nemcon_tickets");
+    const query = pageOf(manual.joiningAndEnding)("nemcon_tickets");
     const tx = await client.begin();
     const [row = []] = await tx.on(name).invite((ticket) => sql(query.replace("?", `'${ticket}'`)));
     await tx.abort();

@@ -13,6 +13,7 @@ import { pageOf } from "../../../system/manual/page.ts";
 import { ExternalCluster, until } from "../cluster.ts";
 import { sharedServer } from "../enlist/servers.ts";
 import { STOCK, TAKE } from "./site.ts";
+import * as manual from "../../../support/manual.ts";
 
 const ALLOWED = { parts: "allowed", "times.lockWaitMs": "600000", "times.idleMs": "600000" };
 
@@ -49,7 +50,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
 
   test("the manual's check finds an ordinary server fit", async () => {
     await server().create("examined");
-    const [, , ...words] = pageOf("docs/use/databases.md#parts-on-mysql")("doctor").trim().split(" ");
+    const [, , ...words] = pageOf(manual.partsOnMysql)("doctor").trim().split(" ");
     const finding = await doctor(
       ...words.map((word) => (word.startsWith("mysql:") ? server().urlOf("examined") : word)),
     );

@@ -1,8 +1,9 @@
 import { test } from "vitest";
 import { StartPage } from "./start-page.ts";
+import * as manual from "../../../support/manual.ts";
 
 test("the start page for Django commits an order, and aborts another", { timeout: 600_000 }, async () => {
-  const page = await StartPage.open("docs/start/django.md", ["python"], [8000, 8001, 8080]);
+  const page = await StartPage.open(manual.djangoStart, ["python"], [8000, 8001, 8080]);
   await page.run("pip install");
   await page.run("django-admin startproject");
   await page.save("stock/stock/urls.py");

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { pageOf } from "../page.ts";
 import { StartPage } from "./start-page.ts";
+import * as manual from "../../../support/manual.ts";
 
 test.skipIf(isMissing("postgres"))(
   "the start page for Go commits an order, and aborts another, as its test in the README does",
@@ -9,7 +10,7 @@ test.skipIf(isMissing("postgres"))(
   async () => {
     const postgres = await startServer("postgres");
     onTestFinished(() => postgres.close());
-    const page = await StartPage.open("docs/start/go.md", ["go"], [8000, 8001]);
+    const page = await StartPage.open(manual.goStart, ["go"], [8000, 8001]);
     await page.terminal.run(`export POSTGRES=${postgres.urlOf("postgres").replace(/\/postgres$/, "")}`);
     await page.run("go mod init");
     await page.run("CREATE DATABASE");

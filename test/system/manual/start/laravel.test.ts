@@ -1,6 +1,7 @@
 import { test } from "vitest";
 import { CREATE_LARAVEL_PROJECT, isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { StartPage } from "./start-page.ts";
+import * as manual from "../../../support/manual.ts";
 
 /** Only `create-project` has a stand-in, since it would ask a registry. */
 const OFFLINE_COMPOSER = `${CREATE_LARAVEL_PROJECT}
@@ -10,7 +11,7 @@ test.skipIf(isFrameworkMissing("laravel"))(
   "the start page for Laravel commits an order, and aborts another",
   { timeout: 600_000 },
   async () => {
-    const page = await StartPage.open("docs/start/laravel.md", ["php"], [8000, 8001]);
+    const page = await StartPage.open(manual.laravelStart, ["php"], [8000, 8001]);
     await page.terminal.run(OFFLINE_COMPOSER);
     await page.run("composer create-project");
     await page.run("CREATE TABLE");

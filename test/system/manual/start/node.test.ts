@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { startServer } from "../../../support/database-servers.ts";
 import { withChanges } from "../page.ts";
 import { StartPage } from "./start-page.ts";
+import * as manual from "../../../support/manual.ts";
 
 const modules = fileURLToPath(new URL("../../../../node_modules", import.meta.url));
 
@@ -10,7 +11,7 @@ test(
   "the start page for Node commits an order once and aborts another, on SQLite and on a PostgreSQL as it is installed",
   { timeout: 600_000 },
   async () => {
-    const page = await StartPage.open("docs/start/node.md", [], [3000, 3001]);
+    const page = await StartPage.open(manual.nodeStart, [], [3000, 3001]);
     const { terminal } = page;
     // The terminal has this checkout's library. test/soak/install.test.ts installs the packed file in a project.
     expect(page.block("npm init")).toContain('npm install "$CLONE"/nemcon-*.tgz better-sqlite3');

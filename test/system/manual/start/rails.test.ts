@@ -1,6 +1,7 @@
 import { test } from "vitest";
 import { isFrameworkMissing } from "../../../node/enlist/frameworks/launch.ts";
 import { StartPage } from "./start-page.ts";
+import * as manual from "../../../support/manual.ts";
 
 /** `rails new` would ask a registry for gems. Here it takes Debian's, and leaves out three for development and Windows. */
 const OFFLINE_RAILS_NEW = `rails() {
@@ -12,7 +13,7 @@ test.skipIf(isFrameworkMissing("rails"))(
   "the start page for Rails commits an order, and aborts another",
   { timeout: 600_000 },
   async () => {
-    const page = await StartPage.open("docs/start/rails.md", ["ruby"], [8000, 8001]);
+    const page = await StartPage.open(manual.railsStart, ["ruby"], [8000, 8001]);
     await page.terminal.run(OFFLINE_RAILS_NEW);
     await page.run("rails new");
     await page.run("CREATE TABLE");

@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { pageOf } from "../page.ts";
 import { StartPage } from "./start-page.ts";
+import * as manual from "../../../support/manual.ts";
 
 const FOR_TESTS =
   "<dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-restclient-test</artifactId></dependency>";
@@ -12,7 +13,7 @@ test.skipIf(isMissing("postgres"))(
   async () => {
     const postgres = await startServer("postgres");
     onTestFinished(() => postgres.close());
-    const page = await StartPage.open("docs/start/spring.md", ["java/pom.xml", "java/src"], [8000, 8001]);
+    const page = await StartPage.open(manual.springStart, ["java/pom.xml", "java/src"], [8000, 8001]);
     const { hostname, port, username } = new URL(postgres.urlOf("postgres"));
     // Short-lived programs take half the CPU time with the simple compiler alone.
     await page.terminal.run(`export PGHOST=${hostname} PGPORT=${port} PGUSER=${username} SERVER_ADDRESS=127.0.0.1
