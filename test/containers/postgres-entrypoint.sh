@@ -1,3 +1,4 @@
+#!/bin/sh
 # What the Compose files need of the image postgres:18: a password, and first scripts that run before TCP is served.
 set -eu
 if [ ! -d "$PGDATA" ]; then
