@@ -37,14 +37,14 @@ jobs:
             orm,
           ]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
       - run: apt-get update && apt-get install -y --no-install-recommends postgresql mariadb-server strace
       - run: node tools/ensure.cjs
       # With the results of the last run, only changed code and tests are mutated again.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: node_modules/.cache/mutate
           key: mutate-${{ matrix.area }}-${{ github.run_id }}
@@ -53,7 +53,7 @@ jobs:
         env:
           AREA: ${{ matrix.area }}
       - if: always()
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: node_modules/.cache/mutate
           key: mutate-${{ matrix.area }}-${{ github.run_id }}

@@ -25,13 +25,13 @@ jobs:
       options: --init
     timeout-minutes: 350
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # Tests build released commits.
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - uses: ./.github/languages

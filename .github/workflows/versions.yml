@@ -21,7 +21,7 @@ jobs:
       matrix:
         versions: [oldest, latest]
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
