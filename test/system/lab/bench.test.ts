@@ -24,11 +24,13 @@ withPostgres("in production, each figure divides the README's code by the fair l
   expect(Object.keys(of("hot", "readme").cpuMsPerCommit)).toEqual(["orders", "stock", "nemcon", "databases"]);
 });
 
-withPostgres("each way of TPC-C keeps its data consistent", async () => {
-  const { figures } = await smoke("--tpcc", "--only", "functions,statements");
+withPostgres("each way of TPC-C keeps its data consistent, and each figure divides the rates of its ways", async () => {
+  const { figures, measurements } = await smoke("--tpcc", "--only", "functions,statements");
+  const rateOf = (way: string) => measurements.find((each) => each.way === way)!.perSecond;
+  const target = expect.any(Number);
   expect(figures).toMatchObject([
-    { name: "tpcc-statements", target: 1.1 },
-    { name: "tpcc-functions", target: 0.27 },
+    { name: "tpcc-statements", rounds: [rateOf("statements") / rateOf("postgres")], target },
+    { name: "tpcc-functions", rounds: [rateOf("functions") / rateOf("plain")], target },
   ]);
 });
 
