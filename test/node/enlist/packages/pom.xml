@@ -21,7 +21,7 @@
     <dependency><groupId>org.springframework</groupId><artifactId>spring-context-support</artifactId><version>7.1.1</version></dependency>
     <dependency><groupId>org.springframework</groupId><artifactId>spring-webflux</artifactId><version>7.1.1</version></dependency>
     <dependency><groupId>io.github.openfeign</groupId><artifactId>feign-core</artifactId><version>13.20</version></dependency>
-    <dependency><groupId>io.grpc</groupId><artifactId>grpc-api</artifactId><version>1.84.1</version></dependency>
+    <dependency><groupId>io.grpc</groupId><artifactId>grpc-api</artifactId><version>1.86.0</version></dependency>
     <dependency><groupId>org.springframework.grpc</groupId><artifactId>spring-grpc-core</artifactId><version>1.1.2</version><exclusions><exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion></exclusions></dependency>
     <dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter-api</artifactId><version>6.1.3</version></dependency>
     <dependency><groupId>com.squareup.okhttp3</groupId><artifactId>okhttp-jvm</artifactId><version>5.5.1</version></dependency>
