@@ -1,5 +1,8 @@
 # app.py
-import json, os, sqlite3, urllib.request
+import json
+import os
+import sqlite3
+import urllib.request
 
 database = sqlite3.connect("shop.db")
 database.execute("CREATE TABLE IF NOT EXISTS orders (id INTEGER PRIMARY KEY, item TEXT)")

@@ -1,5 +1,10 @@
 # Sends a transfer to `nemcon dev` over HTTP, and retries it under an idempotency key (docs/use/sidecar.md).
-import json, os, time, urllib.error, urllib.request
+import json
+import os
+import time
+import urllib.error
+import urllib.request
+
 
 def send(branches, key):
     request = urllib.request.Request(
@@ -13,6 +18,7 @@ def send(branches, key):
     except urllib.error.HTTPError as refusal:
         return json.load(refusal)
 
+
 def run(branches, key):
     for _ in range(10):
         answer = send(branches, key)
@@ -21,10 +27,12 @@ def run(branches, key):
         time.sleep(1)
     return answer
 
+
 def add(participant, amount, customer):
     sql = "UPDATE checking SET balance = balance + ? WHERE customer = ?"
     operation = {"sql": sql, "parameters": [amount, customer], "expect": {"rows": 1}}
     return {"participant": participant, "operations": [operation]}
+
 
 answer = run([add("bank-a", -10, 1), add("bank-b", 10, 7)], key="transfer-in-python")
 print(answer.get("outcome", "refused"), answer.get("reason", ""), answer.get("detail", ""))

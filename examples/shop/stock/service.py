@@ -10,7 +10,9 @@ import nemcon
 from turns import write_turn
 
 SHOW = "SELECT item, price, delivered - sold AS left FROM stock"
-DELIVER = "UPDATE stock SET delivered = delivered + :quantity WHERE item = :item RETURNING item, delivered - sold AS left"
+DELIVER = (
+    "UPDATE stock SET delivered = delivered + :quantity WHERE item = :item RETURNING item, delivered - sold AS left"
+)
 RESERVE = "UPDATE stock SET sold = sold + ? WHERE item = ? AND sold + ? <= delivered RETURNING price"
 
 

@@ -1,5 +1,7 @@
 # turns.py
-import os, sqlite3, time
+import os
+import sqlite3
+import time
 from contextlib import contextmanager, suppress
 
 

@@ -9,11 +9,10 @@ import threading
 from contextlib import closing
 from urllib.parse import parse_qsl, urlsplit
 
+import nemcon
 import psycopg
 import pymysql
 from werkzeug.serving import make_server
-
-import nemcon
 
 DATABASE_URL = sys.argv[1]
 ADDRESS = urlsplit(DATABASE_URL)
@@ -60,7 +59,10 @@ def run_pseudo_statement(text):
 
 
 def obey(port, connect):
-    """`connect()` gives an object with `run(sql)`, which returns rows and a count, and `close()`. Returns the status."""
+    """Returns the status.
+
+    `connect()` gives an object with `run(sql)`, which returns rows and a count, and `close()`.
+    """
     connections = {}
     with socket.create_connection(("127.0.0.1", port)) as test, test.makefile() as lines:
         try:
@@ -72,7 +74,10 @@ def obey(port, connect):
                     if name not in connections:
                         connections[name] = connect()
                     rows, count = connections[name].run(text)
-                    answer = {"rows": [[each if each is None else str(each) for each in row] for row in rows], "count": count}
+                    answer = {
+                        "rows": [[each if each is None else str(each) for each in row] for row in rows],
+                        "count": count,
+                    }
                 except Exception as error:
                     answer = {"error": name_of(error)}
                 test.sendall(json.dumps(answer).encode() + b"\n")

@@ -2,9 +2,8 @@
 
 import flask
 import sqlalchemy
-from puppet import BUSY_TIMEOUT_S, DATABASE_URL, FILE, MYSQL, OPTIONS, obey, run_pseudo_statement, serve
-
 from nemcon.sqlalchemy import enlist
+from puppet import BUSY_TIMEOUT_S, DATABASE_URL, FILE, MYSQL, OPTIONS, obey, run_pseudo_statement, serve
 
 if FILE:
     engine = sqlalchemy.create_engine(DATABASE_URL, pool_size=12, connect_args={"timeout": BUSY_TIMEOUT_S})

@@ -2,9 +2,8 @@
 
 import os
 
-from sqlalchemy import create_engine, text
-
 from nemcon.sqlalchemy import enlist
+from sqlalchemy import create_engine, text
 
 engine = create_engine(os.environ["DATABASE"].replace("postgres:", "postgresql+psycopg:"))
 service = enlist(engine, participant="billing", url=f"http://{os.environ['COORDINATOR']}")

@@ -1,4 +1,4 @@
-"""An application on the system's SQLite. Each line of input has statements for one file, and gets one line of output."""
+"""An application on the system's SQLite. Each line of input has statements for one file, and gets one in answer."""
 
 import json
 import sqlite3

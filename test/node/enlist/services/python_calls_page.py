@@ -1,12 +1,11 @@
-"""The examples for calls in python/README.md: a gRPC service that stores a text, and passes it on to another service."""
+"""The examples for calls in python/README.md: a gRPC service that stores a text, and passes it on to another one."""
 
 import os
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
-from sqlalchemy import create_engine
-
 from nemcon.sqlalchemy import enlist
+from sqlalchemy import create_engine
 
 engine = create_engine("postgresql+psycopg:" + os.environ["DATABASE_URL"].partition(":")[2])
 # PAGE: enlist(engine

@@ -1,12 +1,16 @@
 """The manual's examples of messages, keys and hooks. pytest runs them beside the package's own tests."""
+
 import queue
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from urllib.request import Request
-import flask, pytest, sqlalchemy
+
+import flask
 import nemcon
+import pytest
+import sqlalchemy
 import stacks
 from asgiref.sync import sync_to_async
 from django import db, http, urls
@@ -18,12 +22,14 @@ from test_django import Sale as Payment
 from test_send import Sale
 from topics import Topic
 
+
 @pytest.fixture
 def engine(monkeypatch):
     monkeypatch.setenv("NEMCON_PARTICIPANT", "stock")
     engine = sqlalchemy.create_engine(stacks.url_for("psycopg"))
     yield engine
     engine.dispose()
+
 
 def test_a_message_reaches_its_consumer(engine):
     service = enlist(engine)
@@ -36,6 +42,7 @@ def test_a_message_reaches_its_consumer(engine):
     # PAGE: def sell
     # PAGE: def bill
     assert stacks.sold() == ["lamp", "lamp billed"]
+
 
 def test_more_requests_of_fastapi_than_connections():
     engine = sqlalchemy.create_engine(stacks.url_for("psycopg"), pool_size=2, max_overflow=0)
@@ -59,6 +66,7 @@ def test_more_requests_of_fastapi_than_connections():
     assert stacks.sold() == sorted(body["item"] for body in topic.news()) == [*"abcdef"]
     engine.dispose()
 
+
 def test_a_key_in_an_async_view_under_atomic_requests(monkeypatch):
     from nemcon.django import service
 
@@ -76,6 +84,7 @@ def test_a_key_in_an_async_view_under_atomic_requests(monkeypatch):
     site.configure()
     assert ([site.call("/charge") for _ in range(2)], stacks.sold()) == ([(200, "charged")] * 2, ["e1"])
 
+
 def test_the_header(engine):
     # PAGE: nemcon.Idempotency
     app = flask.Flask(__name__)
@@ -83,6 +92,7 @@ def test_the_header(engine):
     app.wsgi_app = service.wsgi(app.wsgi_app)
     ids = [app.test_client().post(headers={"Idempotency-Key": "1", "Authorization": user}).text for user in "aab"]
     assert ids[0] == ids[1] != ids[2]
+
 
 SITE = """
 import django, nemcon
@@ -108,9 +118,11 @@ client.force_login(User.objects.create(username="ann"))
 assert ["Idempotent-Replayed" in client.post("/buy") for _ in range(2)] == [False, True]
 """
 
+
 def test_the_header_with_the_users_of_django(monkeypatch):
     monkeypatch.setenv("NEMCON_PARTICIPANT", "stock")
     subprocess.run([sys.executable, "-B", "-c", f"ALIAS = {stacks.alias!r}{SITE}"], check=True)
+
 
 def test_work_after_the_decision(engine):
     service = enlist(engine)
@@ -123,6 +135,7 @@ def test_work_after_the_decision(engine):
         change_price()
         with Session(engine, info={"changed": ["desk"]}) as session, session.begin():
             # PAGE: def announce_changes
+            pass
         nemcon.on_abort(lambda: announce("aborted"))
 
     with pytest.raises(ZeroDivisionError):

@@ -1,12 +1,20 @@
 """The examples of python/README.md and examples/recipes/locks.md. pytest runs them beside the package's own tests."""
+
 import os
 import threading
-import fastapi, flask, pytest, requests, sentry_sdk, sqlalchemy
+
+import fastapi
+import flask
 import nemcon
+import pytest
+import requests
+import sentry_sdk
+import sqlalchemy
 import stacks
 from django.conf import settings
 
 lamp = threading.Lock()
+
 
 def selling(url, item):
     engine = sqlalchemy.create_engine(url.replace("postgres:", "postgresql+psycopg:"))
@@ -17,10 +25,12 @@ def selling(url, item):
 
     return engine, save
 
+
 def enlisted(url):
     engine, save = selling(url, "a")
     # PAGE: enlist(engine)
     return service, save
+
 
 @pytest.fixture
 def stock_url():
@@ -29,6 +39,7 @@ def stock_url():
     app.post("/reserve")(reserve)
     # PAGE: add_middleware
     return stacks.serve_asgi(app)
+
 
 def test_an_enlisted_caller_and_a_fastapi_service(stock_url):
     from nemcon.sqlalchemy import enlist
@@ -46,11 +57,13 @@ def test_an_enlisted_caller_and_a_fastapi_service(stock_url):
         service.transact(fail)
     assert stacks.sold() == []
 
+
 def test_a_caller_with_explicit_tickets(stock_url):
     service, save_order = enlisted(os.environ["ORDERS_URL"])
     for rows in (["a"], []):
         # PAGE: nemcon.transact(place_order
         assert (order_id, stacks.sold()) == (1, rows)
+
 
 def test_flask():
     service, reserve = enlisted(stacks.DATABASE)
@@ -61,17 +74,21 @@ def test_flask():
     stack.url = stacks.serve_wsgi(app)
     stack.keeps_meaning("/reserve", ["a"])
 
+
 def test_django_is_tested_with_the_settings_of_the_page():
     MIDDLEWARE = ["stacks.RenderRejections"]
     # PAGE: MIDDLEWARE.insert
     assert MIDDLEWARE == settings.MIDDLEWARE
 
+
 def test_a_join_through_the_sidecar():
     def callee(ticket):
         # PAGE: nemcon.join(ticket)
+        pass
 
     nemcon.transact(lambda tx: tx.on("stock").invite(callee))
     assert stacks.sold() == ["lamp"]
+
 
 def test_a_lock_outside_the_database_lasts_until_the_decision():
     lock_for = {"lamp": lamp}.get
@@ -105,9 +122,15 @@ def test_a_lock_outside_the_database_lasts_until_the_decision():
     stack.configure(isolation="read committed")
     stack.keeps_meaning(buy, ["0", "1"])
 
+
 def test_sentry_exports_no_ticket():
     events = []
-    options = {"dsn": "", "spotlight": False, "attach_stacktrace": True, "before_send": lambda event, hint: events.append(event)}
+    options = {
+        "dsn": "",
+        "spotlight": False,
+        "attach_stacktrace": True,
+        "before_send": lambda event, hint: events.append(event),
+    }
     # PAGE: sentry_sdk.init
     stack = stacks.Django("wsgi")
 

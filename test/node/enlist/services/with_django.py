@@ -1,13 +1,14 @@
 """Django as a service that joins by SQL alone, without the package: see test/node/enlist/service.ts."""
+
 import sys
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from types import SimpleNamespace
 from urllib.parse import urlparse
+
 import django
 from django.conf import settings
-from django.db import models
-from contextlib import contextmanager
-from django.db import connection, transaction
+from django.db import connection, models, transaction
+
 
 @contextmanager
 def joined(ticket):
@@ -17,16 +18,25 @@ def joined(ticket):
         yield
         cursor.execute(last)
 
+
 url = urlparse(sys.argv[1])
-database = dict(NAME=url.path[1:], USER=url.username, PASSWORD=url.password, HOST=url.hostname, PORT=url.port)
-settings.configure(DATABASES={"default": dict(ENGINE="django.db.backends.postgresql", **database)})
+database = {
+    "NAME": url.path[1:],
+    "USER": url.username,
+    "PASSWORD": url.password,
+    "HOST": url.hostname,
+    "PORT": url.port,
+}
+settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", **database}})
 django.setup()
+
 
 class Sale(models.Model):
     id = models.TextField(primary_key=True)
 
     class Meta:
         app_label, db_table = "stock", "sale"
+
 
 def handle(request, id, fault):
     with joined(request.headers.get("Nemcon-Ticket")):
@@ -37,11 +47,13 @@ def handle(request, id, fault):
             with suppress(Exception):
                 connection.cursor().execute("SELECT 1 / 0")
 
+
 def write_late(execute, sql, *rest):
     result = execute(sql, *rest)
     if fault == "late" and "PREPARE" in sql:
         Sale.objects.create(id="late")
     return result
+
 
 for line in sys.stdin:
     _, ticket, id, fault = line.rstrip("\n").split("\t")

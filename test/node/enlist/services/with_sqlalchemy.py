@@ -1,11 +1,12 @@
 """SQLAlchemy as a service that joins by SQL alone, without the package: see test/node/enlist/service.ts."""
+
 import sys
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from types import SimpleNamespace
-from sqlalchemy import create_engine, event
+
+from sqlalchemy import create_engine, event, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
-from contextlib import contextmanager
-from sqlalchemy import text
+
 
 @contextmanager
 def joined(session, ticket):
@@ -15,14 +16,18 @@ def joined(session, ticket):
         session.flush()
         session.connection().exec_driver_sql(last)
 
+
 class Base(DeclarativeBase):
     pass
+
 
 class Sale(Base):
     __tablename__ = "sale"
     id: Mapped[str] = mapped_column(primary_key=True)
 
+
 engine = create_engine("postgresql+psycopg:" + sys.argv[1].split(":", 1)[1])
+
 
 def handle(session, request, id, fault):
     if fault == "late":
@@ -35,6 +40,7 @@ def handle(session, request, id, fault):
         if fault == "swallow":
             with suppress(Exception):
                 session.execute(text("SELECT 1 / 0"))
+
 
 for line in sys.stdin:
     _, ticket, id, fault = line.rstrip("\n").split("\t")

@@ -1,4 +1,7 @@
-"""A Django service with a shop: `steps.py URL PORT SERVICES`. It knows the steps of ../chains.test.ts and ../forms.test.ts."""
+"""A Django service with a shop: `steps.py URL PORT SERVICES`.
+
+It knows the steps of ../chains.test.ts and ../forms.test.ts.
+"""
 
 import json
 import os
@@ -11,6 +14,7 @@ from functools import partial
 from urllib.parse import urlsplit
 
 import django
+import nemcon
 import pymysql
 import requests
 import uvicorn
@@ -26,8 +30,6 @@ from django.urls import path, re_path
 from django.utils.deprecation import MiddlewareMixin
 from django.utils.html import format_html
 from django.views.decorators.csrf import csrf_exempt
-
-import nemcon
 
 STORES = {"server": "file", "database": "db", "cached": "cached_db", "cookie": "signed_cookies"}
 PAGE = """<!doctype html><p id="cart">{}</p><p id="message">{}</p>

@@ -7,12 +7,11 @@ import sys
 from contextlib import suppress
 
 import flask
+import nemcon
 import requests
 import sqlalchemy
-from werkzeug.serving import make_server
-
-import nemcon
 from nemcon.sqlalchemy import enlist
+from werkzeug.serving import make_server
 
 database, port, services = sys.argv[1:]
 address = sqlalchemy.make_url(database)
