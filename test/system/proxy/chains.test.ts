@@ -12,6 +12,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { request, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
 import { byTier, covering, inSoak } from "../../support/counts.ts";
@@ -91,9 +92,19 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
       "the client of %s gets its answer after the framework's commit callbacks",
       async (stack) => {
         const name = randomUUID();
-        // The pause lets an answer that does not wait arrive first.
-        const hook = `HOOK INSERT INTO orders SELECT '${name}' FROM pg_sleep(0.5)`;
-        expect([await send(name, [stack], () => [hook]), await counts(name, [stack])]).toEqual([200, [1]]);
+        const holder = new Client(services.postgres.urlOf(services.databaseName(stack)));
+        await holder.connect();
+        onTestFinished(() => holder.end());
+        await holder.query("SELECT pg_advisory_lock(1)");
+        const hook = `HOOK INSERT INTO orders SELECT '${name}' FROM pg_advisory_xact_lock(1)`;
+        let isAnswered = false;
+        const status = send(name, [stack], () => [hook]).finally(() => (isAnswered = true));
+        const waiters = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND objid = 1 AND NOT granted";
+        await eventually("the callback has begun", async () => (await holder.query(waiters)).rowCount === 1);
+        // The callback begins after the decision, so an answer that does not wait arrives before that of a later order.
+        expect([await outcome([stack]), isAnswered]).toEqual(["200 1", false]);
+        await holder.query("SELECT pg_advisory_unlock(1)");
+        expect([await status, await counts(name, [stack])]).toEqual([200, [1]]);
       },
     );
 
