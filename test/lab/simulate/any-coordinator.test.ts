@@ -5,6 +5,7 @@ import type { Probe } from "../../../lab/simulate/world/probe.ts";
 import { runSchedule } from "../../../lab/simulate/run.ts";
 import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import type { Schedule } from "../../../lab/simulate/schedule/scheduled.ts";
+import { firstSeed } from "../../support/counts.ts";
 
 const SEEDS = 300;
 const DOWN_MS = 5_000;
@@ -29,7 +30,7 @@ function orphaned(seed: number): Schedule | null {
 
 test("they get the verdict that holds, whatever else goes wrong", async () => {
   const told = { committed: 0, aborted: 0 };
-  for (let seed = 1; seed <= SEEDS; seed += 1) {
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed += 1) {
     const schedule = orphaned(seed);
     if (schedule === null) continue;
     let isDown = false;

@@ -7,6 +7,7 @@ import type { ProtocolName } from "../../../protocols/index.ts";
 import { Judges, type RuleName } from "../../../lab/simulate/checks/judges.ts";
 import { randomFor } from "../../../lab/random.ts";
 import { World } from "../../../lab/simulate/world/world.ts";
+import { firstSeed } from "../../support/counts.ts";
 
 const SEEDS = 300;
 
@@ -33,10 +34,12 @@ async function cutOff(protocol: ProtocolName, seed: number): Promise<ReadonlySet
 
 test("random cuts split 3pc-plain", async () => {
   const rules = new Set<RuleName>();
-  for (let seed = 1; seed <= SEEDS; seed += 1) for (const rule of await cutOff("3pc-plain", seed)) rules.add(rule);
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed += 1)
+    for (const rule of await cutOff("3pc-plain", seed)) rules.add(rule);
   expect([...rules]).toContain("agreement");
 });
 
 test("3pc bears the same cuts, and everything ends", async () => {
-  for (let seed = 1; seed <= SEEDS; seed += 1) expect([...(await cutOff("3pc", seed))], `seed ${seed}`).toEqual([]);
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed += 1)
+    expect([...(await cutOff("3pc", seed))], `seed ${seed}`).toEqual([]);
 });

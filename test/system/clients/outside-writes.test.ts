@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { afterEach, expect, test } from "vitest";
 import { SeededRandom } from "../../../lab/index.ts";
 import { Cluster } from "../processes.ts";
-import { inSoak } from "../../support/counts.ts";
+import { firstSeed, inSoak } from "../../support/counts.ts";
 
 const TRANSACTIONS = inSoak ? 3_000 : 300;
 const WORKERS = 8;
@@ -39,7 +39,7 @@ test.each(["waits for the write lock", "meets the guards"])(
       cluster.participants[0]!.command = fileURLToPath(new URL("../sqlite/without-hold.ts", import.meta.url));
     await cluster.start();
 
-    const random = new SeededRandom(1);
+    const random = new SeededRandom(firstSeed);
     const item = (): number => 1 + Math.floor(random.next() * ITEMS);
     const told = new Map<string, number>();
     let begun = 0;

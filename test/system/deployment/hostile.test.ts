@@ -6,6 +6,7 @@ import type * as proto from "../../../proto/gen/index.ts";
 import { SeededRandom } from "../../../lab/index.ts";
 import { encodeEnvelopes } from "../../../runtime/net/link/codec.ts";
 import type { Envelope } from "../../../runtime/engine/index.ts";
+import { firstSeed } from "../../support/counts.ts";
 import { Cluster } from "../processes.ts";
 import { Stranger } from "../stranger.ts";
 import { Stubs } from "../stubs.ts";
@@ -108,12 +109,11 @@ const votes = (transaction: string): Envelope[] => {
 
 describe("frames", () => {
   test("of random bytes, and of good ones with a bit turned, end the link or are of no use", async () => {
-    const seed = Number(process.env["SEED"] ?? 1);
-    const random = new SeededRandom(seed);
+    const random = new SeededRandom(firstSeed);
     const [good] = encodeEnvelopes(votes("c.0001.00000001"));
     for (let index = 0; index < 60; index += 1) {
       const fuzzer = stranger();
-      expect(await fuzzer.link(), `SEED=${seed}`).toBeNull();
+      expect(await fuzzer.link(), `SEED=${firstSeed}`).toBeNull();
       const bytes =
         index % 2 === 0
           ? Buffer.from(Array.from({ length: random.between(1, 300) }, () => random.between(0, 255)))
@@ -125,7 +125,7 @@ describe("frames", () => {
       fuzzer.frame(bytes);
       // The last word of each: if the one before was read, this one can't be.
       fuzzer.frame(Buffer.from([255]));
-      expect(await fuzzer.refused(), `SEED=${seed}`).toBe("LINK_BROKEN");
+      expect(await fuzzer.refused(), `SEED=${firstSeed}`).toBe("LINK_BROKEN");
     }
   });
 
@@ -191,7 +191,7 @@ describe("a participant that is not one of ours", () => {
 });
 
 test("a coordinator's address where something else answers keeps a participant from nothing", async () => {
-  const random = new SeededRandom(1);
+  const random = new SeededRandom(firstSeed);
   const rubbish = createServer((socket) => {
     socket.on("error", () => undefined);
     socket.end(Buffer.from(Array.from({ length: 1_000 }, () => random.between(0, 255))));

@@ -17,7 +17,7 @@ import { CoordinatorStub } from "../../../runtime/net/grpc/index.ts";
 import { workloadOf, type LoadOptions, type Progress } from "./million-client.ts";
 import { memoryMib } from "../memory.ts";
 import { Cluster } from "../processes.ts";
-import { inCi, inSoak } from "../../support/counts.ts";
+import { firstSeed, inCi, inSoak } from "../../support/counts.ts";
 
 const asked = process.env["TRANSACTIONS"];
 const transactions = Number(asked ?? (inSoak ? 200_000 : 24_000));
@@ -44,7 +44,7 @@ beforeAll(async () => {
     participantArgs: wal,
   });
   const { coordinator, banks } = cluster;
-  load = { address: coordinator.address, banks, seed: 1, records: 100_000, transactions, concurrency: 256 };
+  load = { address: coordinator.address, banks, seed: firstSeed, records: 100_000, transactions, concurrency: 256 };
   workloadOf(load).prepare(banks);
   await cluster.start();
 }, RUN_MS);
