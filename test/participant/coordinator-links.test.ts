@@ -87,7 +87,7 @@ test("a late connection to a configured address does not replace the link to the
     coordinators.dialConfigured();
     return hellos;
   };
-  await expect.poll(dialAgain, { timeout: 20_000 }).toBeGreaterThanOrEqual(3);
+  await expect.poll(dialAgain).toBeGreaterThanOrEqual(3);
   expect(participant.logged).toEqual(["Linked with coordinator c1"]);
 });
 

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { chromium, type Browser } from "playwright-core";
+import { RECOVERY_MS } from "../system/processes.ts";
 import { inCi } from "./counts.ts";
 
 const program = (process.env["PATH"] ?? "")
@@ -13,8 +14,10 @@ const program = (process.env["PATH"] ?? "")
 /** null: there is a browser, or there has to be one. */
 export const whyNoBrowser = program === undefined && !inCi ? "there is no chromium on the PATH" : null;
 
-export function openBrowser(options: readonly string[] = []): Promise<Browser> {
+/** Each step on its pages waits as long as other waits of the tests do. */
+export async function openBrowser(options: readonly string[] = []): Promise<Browser> {
   if (program === undefined) throw new Error("There is no chromium on the PATH. Debian has it as a package.");
   // Its sandbox refuses to run as root, which CI does. The pages are this repository's own.
-  return chromium.launch({ executablePath: program, args: ["--no-sandbox", ...options] });
+  const browser = await chromium.launch({ executablePath: program, args: ["--no-sandbox", ...options] });
+  return browser.on("context", (context) => context.setDefaultTimeout(RECOVERY_MS));
 }

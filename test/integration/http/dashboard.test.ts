@@ -3,7 +3,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { Cluster } from "../client/cluster.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
-import { RECOVERY_MS } from "../../system/processes.ts";
 
 test("it shows what the server counts, and goes on after a time without answers", async ({ skip }) => {
   skip(whyNoBrowser !== null, whyNoBrowser ?? "");
@@ -13,7 +12,6 @@ test("it shows what the server counts, and goes on after a time without answers"
   onTestFinished(() => browser.close());
   const context = await browser.newContext();
   const page = await context.newPage();
-  page.setDefaultTimeout(RECOVERY_MS);
   await page.goto(`http://${cluster.coordinator.address}/server`);
   await page.getByText("No transaction waits for a decision at this server.").waitFor();
 

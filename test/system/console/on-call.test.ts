@@ -8,7 +8,7 @@ import { nemcon } from "../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { ConsoleApi, lookAt } from "../../support/console.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { Cluster, eventually, RECOVERY_MS, Server } from "../processes.ts";
+import { Cluster, eventually, Server } from "../processes.ts";
 
 const MARKUP = '<img src=x onerror="document.title=1">';
 
@@ -46,7 +46,6 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     await Promise.all([cluster.start(), orders.start()]);
     api = new ConsoleApi(coordinators[1] ?? "");
     page = await (await browser.newContext()).newPage();
-    page.setDefaultTimeout(RECOVERY_MS);
     page.on("pageerror", (error) => troubles.push(error.message));
     page.on(
       "request",

@@ -5,7 +5,7 @@ import { connect } from "../../../node/client/index.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { ConsoleApi, lookAt } from "../../support/console.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
-import { Cluster, RECOVERY_MS } from "../processes.ts";
+import { Cluster } from "../processes.ts";
 import { replicas } from "../replicas/replicas.ts";
 
 test("under Paxos Commit it names the acceptors that a transaction waits for", async () => {
@@ -97,7 +97,6 @@ test.skipIf(whyNoBrowser !== null || isMissing("postgres"))(
     await replica.start();
     const page = await browser.newPage();
     const heading = page.getByRole("heading", { name: "Nothing commits at this process" });
-    page.setDefaultTimeout(RECOVERY_MS);
     await server.kill();
     await page.goto(new ConsoleApi(replica.address).url);
     await heading.waitFor();

@@ -16,7 +16,7 @@ import { nemcon } from "../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { ConsoleApi } from "../../support/console.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { eventually, RECOVERY_MS, Server } from "../processes.ts";
+import { eventually, Server } from "../processes.ts";
 
 const TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736";
 
@@ -59,7 +59,6 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("the search", ()
     );
     await once(shop.listen(0, "127.0.0.1"), "listening");
     page = await (await browser.newContext()).newPage();
-    page.setDefaultTimeout(RECOVERY_MS);
     await page.goto(api.url);
   });
   afterAll(async () => {

@@ -191,7 +191,7 @@ test("without the coordinator two-phase commit waits, and the others decide", as
   await press("Repair everything");
   await card("2pc")
     .getByText(/^aborted after/)
-    .waitFor({ timeout: 30_000 });
+    .waitFor();
   expect(await stateOf("2pc", ready.coordinators[0] ?? "")).toBe("aborted");
   expect((await nemcon("operator", "in-doubt", "--at", bank?.address ?? ""))["transactions"]).toEqual([]);
 

@@ -174,9 +174,7 @@ test("an id of another cluster with the same names begins no ballot", async () =
     const stubs = new Stubs(address);
     const report = () =>
       call<proto.ListInDoubtResponse__Output>((options, done) => stubs.operator.ListInDoubt({}, options, done));
-    await expect
-      .poll(async () => (await report()).servers.some(({ idsEnd }) => idsEnd > transaction), { timeout: 30_000 })
-      .toBe(true);
+    await expect.poll(async () => (await report()).servers.some(({ idsEnd }) => idsEnd > transaction)).toBe(true);
     stubs.close();
   }
   await cluster.coordinator.kill();

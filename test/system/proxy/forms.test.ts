@@ -7,7 +7,6 @@ import { isFrameworkMissing } from "../../node/enlist/frameworks/launch.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
-import { RECOVERY_MS } from "../processes.ts";
 import { Services } from "./recipes.ts";
 import { at } from "./sidecars.ts";
 
@@ -41,7 +40,6 @@ describe.skipIf(isAbsent || whyNoBrowser !== null)("a form", () => {
       async function withCart(): Promise<Page> {
         const page = await browser.newPage();
         onTestFinished(() => page.close());
-        page.setDefaultTimeout(RECOVERY_MS);
         await page.goto(`${at(services.portOf(shop))}/shop/add`);
         return page;
       }

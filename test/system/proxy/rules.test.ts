@@ -953,8 +953,8 @@ test.for([
   stock.handler = () => released;
   stock.seen.length = 0;
   const responses = Array.from({ length: most + 2 }, request);
-  await expect.poll(() => group.all[1]!.metric('nemcon_service_waiting{kind="begin"}'), { timeout: 30_000 }).toBe(2);
-  await expect.poll(() => stock.seen.length, { timeout: 30_000 }).toBe(most);
+  await expect.poll(() => group.all[1]!.metric('nemcon_service_waiting{kind="begin"}')).toBe(2);
+  await expect.poll(() => stock.seen.length).toBe(most);
   release();
   expect(new Set((await Promise.all(responses)).map(({ status }) => status))).toEqual(new Set([201]));
 });
