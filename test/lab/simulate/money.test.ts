@@ -7,11 +7,11 @@ import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
 import { shrink } from "../../../lab/simulate/shrink.ts";
 import { isBalanced, transferOf } from "../../../lab/simulate/actors/transfers.ts";
 import { keptSeed } from "../kept-seeds.ts";
-import { firstSeed, inCi } from "../../support/counts.ts";
+import { inCi } from "../../support/counts.ts";
 
 test("no transfer makes money or takes any, and each has a number of its own at every participant that it touches", () => {
   for (const protocol of safeRuns)
-    for (let seed = firstSeed; seed < firstSeed + 100; seed += 1) {
+    for (let seed = 1; seed <= 100; seed += 1) {
       const { transactions } = drawSchedule(protocol, seed, { workload: "money" });
       const transfers = transactions.map(({ work }) => transferOf(Object.entries(work)));
       expect(transactions.every(({ work }) => isBalanced(work))).toBe(true);
