@@ -26,5 +26,11 @@
     <module name="TypeName"/>
     <module name="UnusedImports"/>
     <module name="UnusedLocalVariable"/>
+    <!-- A test replaces each line "PAGE:" with an example of the manual, which uses the imports above it. -->
+    <module name="SuppressWithNearbyCommentFilter">
+      <property name="commentFormat" value="PAGE: "/>
+      <property name="checkFormat" value="UnusedImports"/>
+      <property name="influenceFormat" value="-1000"/>
+    </module>
   </module>
 </module>

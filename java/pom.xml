@@ -194,9 +194,9 @@
             <configuration>
               <configLocation>checkstyle.xml</configLocation>
               <consoleOutput>true</consoleOutput>
+              <!-- The script names the files, from all over the repository. -->
               <sourceDirectories>
-                <directory>src</directory>
-                <directory>../test/system/packages/java</directory>
+                <directory>..</directory>
               </sourceDirectories>
             </configuration>
             <dependencies>

@@ -20,7 +20,8 @@ import org.springframework.transaction.support.*;
 import org.springframework.web.bind.annotation.*;
 
 /** The contract's puppet for Spring Boot. Each connection has a transaction manager of its own. */
-@SpringBootApplication(excludeName = "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration")
+@SpringBootApplication(
+    excludeName = "org.springframework.boot.hibernate.autoconfigure.HibernateJpaAutoConfiguration")
 @RestController
 public class Puppet {
   record AfterCommit(String sql) {}
@@ -56,21 +57,29 @@ public class Puppet {
       var definition = new DefaultTransactionDefinition();
       definition.setReadOnly(sql.endsWith("READ ONLY"));
       var level = sql.split("ISOLATION LEVEL ");
-      if (level.length > 1) definition.setIsolationLevelName("ISOLATION_" + level[1].replace(' ', '_'));
+      if (level.length > 1) {
+        definition.setIsolationLevelName("ISOLATION_" + level[1].replace(' ', '_'));
+      }
       open = manager.getTransaction(definition);
     }
 
     void end(boolean commits) {
       var ending = open;
       open = null;
-      if (ending == null) return;
-      if (commits) manager.commit(ending);
-      else manager.rollback(ending);
+      if (ending == null) {
+        return;
+      }
+      if (commits) {
+        manager.commit(ending);
+      } else {
+        manager.rollback(ending);
+      }
     }
   }
 
   @PostMapping("/{port}")
-  void obey(@PathVariable("port") int port, HttpServletResponse response) throws IOException, SQLException {
+  void obey(@PathVariable("port") int port, HttpServletResponse response)
+      throws IOException, SQLException {
     var connections = new HashMap<String, Session>();
     response.setStatus(500);
     try (var test = new Socket("127.0.0.1", port)) {
@@ -83,7 +92,9 @@ public class Puppet {
         }
         String answer;
         try {
-          if (!connections.containsKey(fields[0])) connections.put(fields[0], new Session(source.getConnection()));
+          if (!connections.containsKey(fields[0])) {
+            connections.put(fields[0], new Session(source.getConnection()));
+          }
           answer = run(connections.get(fields[0]), fields[1]);
         } catch (SQLException | TransactionException error) {
           var cause = (SQLException) NestedExceptionUtils.getMostSpecificCause(error);
@@ -107,12 +118,17 @@ public class Puppet {
     } else if (sql.equals("COMMIT") || sql.equals("ROLLBACK")) {
       session.end(sql.equals("COMMIT"));
     } else if (sql.startsWith("SEND ")) {
-      return run(session, "INSERT INTO outbox (topic, body) VALUES ('events', '" + sql.substring(5) + "')");
+      return run(
+          session,
+          "INSERT INTO outbox (topic, body) VALUES ('events', '" + sql.substring(5) + "')");
     } else if (sql.startsWith("AFTER COMMIT ") || sql.startsWith("ON ABORT ")) {
       var later = sql.split(" ", 3)[2];
       var event = sql.startsWith("AFTER") ? new AfterCommit(later) : new OnAbort(later);
-      if (session.open != null) events.publishEvent(event);
-      else transactions.executeWithoutResult(status -> events.publishEvent(event));
+      if (session.open != null) {
+        events.publishEvent(event);
+      } else {
+        transactions.executeWithoutResult(status -> events.publishEvent(event));
+      }
     } else {
       // `SQL <- 1,2` is a statement with values, and `SQL <- 1,2;3,4` a batch.
       var parts = sql.split(" <- ");
@@ -120,12 +136,22 @@ public class Puppet {
       try (var statement = session.db.prepareStatement(parts[0])) {
         for (var entry : batch) {
           var index = 0;
-          for (var value : entry.split(",")) statement.setInt(++index, Integer.parseInt(value));
-          if (batch.length > 1) statement.addBatch();
+          for (var value : entry.split(",")) {
+            statement.setInt(++index, Integer.parseInt(value));
+          }
+          if (batch.length > 1) {
+            statement.addBatch();
+          }
         }
-        if (batch.length > 1) return "{\"rows\":[],\"count\":" + statement.executeBatch().length + "}";
-        if (!statement.execute()) count = statement.getUpdateCount();
-        for (var result = statement.getResultSet(); result != null && result.next(); ) rows.add(asJson(result));
+        if (batch.length > 1) {
+          return "{\"rows\":[],\"count\":" + statement.executeBatch().length + "}";
+        }
+        if (!statement.execute()) {
+          count = statement.getUpdateCount();
+        }
+        for (var result = statement.getResultSet(); result != null && result.next(); ) {
+          rows.add(asJson(result));
+        }
       }
     }
     return "{\"rows\":" + rows + ",\"count\":" + count + "}";
@@ -141,13 +167,27 @@ public class Puppet {
   }
 
   public static void main(String[] arguments) throws IOException {
-    if (!arguments[1].equals("{}")) throw new IllegalArgumentException("The puppet has no options.");
+    if (!arguments[1].equals("{}")) {
+      throw new IllegalArgumentException("The puppet has no options.");
+    }
     var url = URI.create(arguments[0]);
     var driver = url.getScheme().equals("mysql") ? "mysql" : "postgresql";
-    var context = SpringApplication.run(Puppet.class,
-        "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.",
-        "--spring.datasource.url=jdbc:" + driver + "://" + url.getHost() + ":" + url.getPort() + url.getPath(),
-        "--spring.datasource.username=" + url.getUserInfo(), "--spring.datasource.hikari.maximum-pool-size=12");
+    var context =
+        SpringApplication.run(
+            Puppet.class,
+            "--spring.main.banner-mode=off",
+            "--server.address=127.0.0.1",
+            "--server.port=0",
+            "--server.tomcat.basedir=.",
+            "--spring.datasource.url=jdbc:"
+                + driver
+                + "://"
+                + url.getHost()
+                + ":"
+                + url.getPort()
+                + url.getPath(),
+            "--spring.datasource.username=" + url.getUserInfo(),
+            "--spring.datasource.hikari.maximum-pool-size=12");
     System.out.println(context.getEnvironment().getProperty("local.server.port"));
     System.in.readAllBytes();
     System.exit(0);

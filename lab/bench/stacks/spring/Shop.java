@@ -13,7 +13,10 @@ import org.springframework.web.bind.annotation.RequestParam;
 import org.springframework.web.bind.annotation.RestController;
 import org.springframework.web.client.RestClient;
 
-/** The application in Spring. ../stack.ts says what it serves, and the class path decides how it commits. */
+/**
+ * The application in Spring. ../stack.ts says what it serves, and the class path decides how it
+ * commits.
+ */
 @SpringBootApplication
 @RestController
 public class Shop {
@@ -33,10 +36,18 @@ public class Shop {
   private final RestClient client;
   private final Coordination coordination;
 
-  Shop(JdbcTemplate jdbc, TransactionTemplate transactions, RestClient.Builder builder, ObjectProvider<Coordination> bean) {
+  Shop(
+      JdbcTemplate jdbc,
+      TransactionTemplate transactions,
+      RestClient.Builder builder,
+      ObjectProvider<Coordination> bean) {
     this.jdbc = jdbc;
     this.transactions = transactions;
-    this.client = builder.requestFactory(new SimpleClientHttpRequestFactory()).baseUrl(System.getenv("STOCK")).build();
+    this.client =
+        builder
+            .requestFactory(new SimpleClientHttpRequestFactory())
+            .baseUrl(System.getenv("STOCK"))
+            .build();
     this.coordination = bean.getIfAvailable(() -> Runnable::run);
   }
 
@@ -45,15 +56,21 @@ public class Shop {
   }
 
   @PostMapping("/orders")
-  void order(int number, @RequestParam List<Integer> accounts, String stock, String key, boolean fails) {
-    Runnable order = () -> {
-      book(number, accounts, -1);
-      client.post().uri("/stock?number={number}&accounts={stock}", number, stock)
-          .headers(coordination::addTo).retrieve().toBodilessEntity();
-      if (fails) {
-        throw new IllegalStateException("This order is meant to fail.");
-      }
-    };
+  void order(
+      int number, @RequestParam List<Integer> accounts, String stock, String key, boolean fails) {
+    Runnable order =
+        () -> {
+          book(number, accounts, -1);
+          client
+              .post()
+              .uri("/stock?number={number}&accounts={stock}", number, stock)
+              .headers(coordination::addTo)
+              .retrieve()
+              .toBodilessEntity();
+          if (fails) {
+            throw new IllegalStateException("This order is meant to fail.");
+          }
+        };
     if (key == null) {
       coordination.run(order);
     } else {

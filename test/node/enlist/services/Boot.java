@@ -44,18 +44,23 @@ public class Boot {
     return () -> jdbc.update("INSERT INTO sale VALUES ('a')");
   }
 
-  /** Locks a row with the standard hint, and then sets a timeout itself. Returns that, and whether both have ended. */
+  /**
+   * Locks a row with the standard hint, and then sets a timeout itself. Returns that, and whether
+   * both have ended.
+   */
   @PostMapping("/lock")
   String lock() {
     var transaction = new TransactionTemplate(manager);
     var before = jdbc.queryForObject("SHOW lock_timeout", String.class);
     jdbc.update("INSERT INTO sale VALUES ('a')");
     Map<String, Object> hints = Map.of("jakarta.persistence.lock.timeout", 3_000);
-    transaction.executeWithoutResult(status -> entities.find(Sale.class, "a", LockModeType.PESSIMISTIC_WRITE, hints));
-    var within = transaction.execute(status -> {
-      jdbc.execute("SET LOCAL lock_timeout = 1234");
-      return jdbc.queryForObject("SHOW lock_timeout", String.class);
-    });
+    transaction.executeWithoutResult(
+        status -> entities.find(Sale.class, "a", LockModeType.PESSIMISTIC_WRITE, hints));
+    var within =
+        transaction.execute(status -> {
+          jdbc.execute("SET LOCAL lock_timeout = 1234");
+          return jdbc.queryForObject("SHOW lock_timeout", String.class);
+        });
     return within + " " + before.equals(jdbc.queryForObject("SHOW lock_timeout", String.class));
   }
 
@@ -84,9 +89,13 @@ public class Boot {
           special.setIsolationLevel(TransactionDefinition.ISOLATION_SERIALIZABLE);
           sell(special, "c", () -> {});
         }
+        default -> {}
       }
-    } catch (RuntimeException ignored) {}
-    if (fault.equals("throw")) throw new IllegalStateException("sold out");
+    } catch (RuntimeException ignored) {
+    }
+    if (fault.equals("throw")) {
+      throw new IllegalStateException("sold out");
+    }
     jdbc.update("INSERT INTO sale VALUES ('b')");
     return jdbc.queryForList("SELECT id FROM sale ORDER BY id", String.class).toString();
   }
@@ -94,10 +103,21 @@ public class Boot {
   public static void main(String[] arguments) throws IOException {
     var url = URI.create(arguments[0]);
     var driver = url.getScheme().equals("mysql") ? "mysql" : "postgresql";
-    var context = SpringApplication.run(Boot.class,
-        "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=0", "--server.tomcat.basedir=.",
-        "--spring.datasource.url=jdbc:" + driver + "://" + url.getHost() + ":" + url.getPort() + url.getPath(),
-        "--spring.datasource.username=" + url.getUserInfo());
+    var context =
+        SpringApplication.run(
+            Boot.class,
+            "--spring.main.banner-mode=off",
+            "--server.address=127.0.0.1",
+            "--server.port=0",
+            "--server.tomcat.basedir=.",
+            "--spring.datasource.url=jdbc:"
+                + driver
+                + "://"
+                + url.getHost()
+                + ":"
+                + url.getPort()
+                + url.getPath(),
+            "--spring.datasource.username=" + url.getUserInfo());
     System.out.println(context.getEnvironment().getProperty("local.server.port"));
   }
 }

@@ -47,12 +47,15 @@ import org.springframework.web.servlet.support.RequestContextUtils;
 import org.springframework.web.util.HtmlUtils;
 
 /**
- * A Spring Boot service with the starter: `Steps URL PORT`. It knows the steps of ../chains.test.ts and
- * ../spring-and-go.test.ts, and has a shop. Tests kill it often, so it names its beans, which is faster than a scan.
+ * A Spring Boot service with the starter: `Steps URL PORT`. It knows the steps of ../chains.test.ts
+ * and ../spring-and-go.test.ts, and has a shop. Tests kill it often, so it names its beans, which
+ * is faster than a scan.
  */
 @Configuration(proxyBeanMethods = false)
 @ImportAutoConfiguration({
-  NemconAutoConfiguration.class, TomcatServletWebServerAutoConfiguration.class, DispatcherServletAutoConfiguration.class
+  NemconAutoConfiguration.class,
+  TomcatServletWebServerAutoConfiguration.class,
+  DispatcherServletAutoConfiguration.class
 })
 @EnableWebMvc
 @Import({Steps.Shop.class, Steps.SessionsInDatabase.class})
@@ -71,7 +74,10 @@ public class Steps {
     }
   }
 
-  /** A session-scoped bean. One in memory has a service that is not Serializable, as such beans often do. */
+  /**
+   * A session-scoped bean. One in memory has a service that is not Serializable, as such beans
+   * often do.
+   */
   record Cart(List<String> items, Catalog catalog) implements Serializable {}
 
   static class HasSessionsInDatabase implements Condition {
@@ -81,14 +87,21 @@ public class Steps {
     }
   }
 
-  /** With SESSIONS=elsewhere the store has a pool of its own, and so does not join, as Redis would not. */
+  /**
+   * With SESSIONS=elsewhere the store has a pool of its own, and so does not join, as Redis would
+   * not.
+   */
   @Configuration(proxyBeanMethods = false)
   @Conditional(HasSessionsInDatabase.class)
   @EnableJdbcHttpSession
   static class SessionsInDatabase {
     SessionsInDatabase(DataSource dataSource) {
-      var schema = new ResourceDatabasePopulator(
-          new ClassPathResource("org/springframework/session/jdbc/schema-" + (isOnMySql ? "mysql" : "postgresql") + ".sql"));
+      var schema =
+          new ResourceDatabasePopulator(
+              new ClassPathResource(
+                  "org/springframework/session/jdbc/schema-"
+                      + (isOnMySql ? "mysql" : "postgresql")
+                      + ".sql"));
       // The tables exist after a restart.
       schema.setContinueOnError(true);
       schema.execute(dataSource);
@@ -105,7 +118,8 @@ public class Steps {
     @Bean
     static FilterRegistrationBean<Filter> sessionFilter(SessionRepositoryFilter<?> filter) {
       var registration = new FilterRegistrationBean<Filter>(filter);
-      registration.setDispatcherTypes(DispatcherType.REQUEST, DispatcherType.ASYNC, DispatcherType.ERROR);
+      registration.setDispatcherTypes(
+          DispatcherType.REQUEST, DispatcherType.ASYNC, DispatcherType.ERROR);
       registration.setOrder(SessionRepositoryFilter.DEFAULT_ORDER);
       return registration;
     }
@@ -123,10 +137,13 @@ public class Steps {
     var pool = new HikariDataSource();
     var driver = isOnMySql ? "mysql" : "postgresql";
     var query = isOnMySql && url.getRawQuery() != null ? "?" + url.getRawQuery() : "";
-    pool.setJdbcUrl("jdbc:" + driver + "://" + url.getHost() + ":" + url.getPort() + url.getPath() + query);
+    pool.setJdbcUrl(
+        "jdbc:" + driver + "://" + url.getHost() + ":" + url.getPort() + url.getPath() + query);
     var account = url.getUserInfo().split(":", 2);
     pool.setUsername(account[0]);
-    if (account.length > 1) pool.setPassword(account[1]);
+    if (account.length > 1) {
+      pool.setPassword(account[1]);
+    }
     pool.setMinimumIdle(1);
     return pool;
   }
@@ -145,7 +162,8 @@ public class Steps {
 
   @Bean
   static FilterRegistrationBean<Filter> csrfFilter() {
-    var registration = new FilterRegistrationBean<Filter>(new CsrfFilter(new HttpSessionCsrfTokenRepository()));
+    var registration =
+        new FilterRegistrationBean<Filter>(new CsrfFilter(new HttpSessionCsrfTokenRepository()));
     registration.addUrlPatterns("/shop", "/orders/shop");
     registration.setOrder(-101);
     return registration;
@@ -153,19 +171,25 @@ public class Steps {
 
   @Bean
   static FilterRegistrationBean<Filter> securityFilter() {
-    var filter = new ExceptionTranslationFilter((request, response, cause) -> response.sendRedirect("/login"));
+    var filter =
+        new ExceptionTranslationFilter(
+            (request, response, cause) -> response.sendRedirect("/login"));
     filter.setAccessDeniedHandler((request, response, cause) -> response.sendRedirect("/login"));
     var registration = new FilterRegistrationBean<Filter>(filter);
     registration.setOrder(-100);
     return registration;
   }
 
-  /** Stands where Spring Security's chain does, and refuses every request as that refuses a stranger's. */
+  /**
+   * Stands where Spring Security's chain does, and refuses every request as that refuses a
+   * stranger's.
+   */
   @Bean
   static FilterRegistrationBean<Filter> loginFilter() {
-    var registration = new FilterRegistrationBean<Filter>((request, response, chain) -> {
-      throw new AccessDeniedException("The user has not logged in.");
-    });
+    var registration =
+        new FilterRegistrationBean<Filter>((request, response, chain) -> {
+          throw new AccessDeniedException("The user has not logged in.");
+        });
     registration.addUrlPatterns("/private");
     registration.setOrder(-99);
     return registration;
@@ -176,31 +200,38 @@ public class Steps {
     static final TransactionDefinition NESTED =
         new DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED);
 
-    final RestClient client = RestClient.builder()
-        .requestFactory(new SimpleClientHttpRequestFactory())
-        .requestInterceptor(new NemconCalls())
-        .build();
+    final RestClient client =
+        RestClient.builder()
+            .requestFactory(new SimpleClientHttpRequestFactory())
+            .requestInterceptor(new NemconCalls())
+            .build();
     final JdbcTemplate jdbc;
     final PlatformTransactionManager transactions;
     final ObjectProvider<Cart> cart;
 
-    Shop(DataSource dataSource, PlatformTransactionManager transactions, ObjectProvider<Cart> cart) {
+    Shop(
+        DataSource dataSource, PlatformTransactionManager transactions, ObjectProvider<Cart> cart) {
       jdbc = new JdbcTemplate(dataSource);
       this.transactions = transactions;
       this.cart = cart;
     }
 
-    @RequestMapping(path = "/**", method = {RequestMethod.POST, RequestMethod.PUT})
-    ModelAndView order(@RequestBody String body, HttpServletRequest request, HttpServletResponse response)
+    @RequestMapping(
+        path = "/**",
+        method = {RequestMethod.POST, RequestMethod.PUT})
+    ModelAndView order(
+        @RequestBody String body, HttpServletRequest request, HttpServletResponse response)
         throws Exception {
-      var steps = isOnMySql
-          ? "SELECT step FROM JSON_TABLE(?, '$.steps[*]' COLUMNS (step text PATH '$')) steps"
-          : "SELECT json_array_elements_text(?::json -> 'steps')";
+      var steps =
+          isOnMySql
+              ? "SELECT step FROM JSON_TABLE(?, '$.steps[*]' COLUMNS (step text PATH '$')) steps"
+              : "SELECT json_array_elements_text(?::json -> 'steps')";
       return run(jdbc.queryForList(steps, String.class, body), request, response);
     }
 
     @GetMapping("/orders/direct")
-    ModelAndView direct(@RequestBody String body, HttpServletRequest request, HttpServletResponse response)
+    ModelAndView direct(
+        @RequestBody String body, HttpServletRequest request, HttpServletResponse response)
         throws Exception {
       return order(body, request, response);
     }
@@ -219,20 +250,27 @@ public class Steps {
       var message = flash == null ? "" : HtmlUtils.htmlEscape((String) flash.get("message"));
       var token = (CsrfToken) request.getAttribute(CsrfToken.class.getName());
       return """
-          <!doctype html>
-          <p id="cart">%d</p><p id="message">%s</p>
-          <form method="post" action="/orders/shop">
-            <input type="hidden" name="%s" value="%s">
-            <input type="text" name="steps">
-            <button type="submit">Order</button>
-          </form>
-          """.formatted(cart.getObject().items().size(), message, token.getParameterName(), token.getToken());
+      <!doctype html>
+      <p id="cart">%d</p><p id="message">%s</p>
+      <form method="post" action="/orders/shop">
+        <input type="hidden" name="%s" value="%s">
+        <input type="text" name="steps">
+        <button type="submit">Order</button>
+      </form>
+      """
+          .formatted(
+              cart.getObject().items().size(), message, token.getParameterName(), token.getToken());
     }
 
     @PostMapping("/orders/shop")
-    ModelAndView checkOut(@RequestParam("steps") String steps, HttpServletRequest request, HttpServletResponse response)
+    ModelAndView checkOut(
+        @RequestParam("steps") String steps,
+        HttpServletRequest request,
+        HttpServletResponse response)
         throws Exception {
-      if (cart.getObject().items().isEmpty()) return redirect(request, "Your cart is empty.");
+      if (cart.getObject().items().isEmpty()) {
+        return redirect(request, "Your cart is empty.");
+      }
       var view = order("{\"steps\":" + steps + "}", request, response);
       return view != null || response.getStatus() != 200 ? view : redirect(request, "Placed.");
     }
@@ -266,12 +304,15 @@ public class Steps {
     }
 
     /** Returns the view that a step has chosen, or null. */
-    ModelAndView run(List<String> steps, HttpServletRequest request, HttpServletResponse response) throws Exception {
+    ModelAndView run(List<String> steps, HttpServletRequest request, HttpServletResponse response)
+        throws Exception {
       var open = new ArrayDeque<TransactionStatus>();
       try {
         for (var step : steps) {
           var view = runStep(step, open, request, response);
-          if (view != null) return view;
+          if (view != null) {
+            return view;
+          }
         }
         return null;
       } finally {
@@ -279,22 +320,32 @@ public class Steps {
       }
     }
 
-    ModelAndView runStep(String step, Deque<TransactionStatus> open, HttpServletRequest request,
-        HttpServletResponse response) throws Exception {
+    ModelAndView runStep(
+        String step,
+        Deque<TransactionStatus> open,
+        HttpServletRequest request,
+        HttpServletResponse response)
+        throws Exception {
       var words = step.split(" ", 2);
       switch (words[0]) {
         case "CALL" -> call(HttpMethod.POST, words[1]);
-        case "HOOK" -> new TransactionTemplate(transactions).executeWithoutResult(status ->
-            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
-              @Override
-              public void afterCommit() {
-                jdbc.execute(words[1]);
-              }
-            }));
+        case "HOOK" ->
+            new TransactionTemplate(transactions)
+                .executeWithoutResult(status ->
+                    TransactionSynchronizationManager.registerSynchronization(
+                        new TransactionSynchronization() {
+                          @Override
+                          public void afterCommit() {
+                            jdbc.execute(words[1]);
+                          }
+                        }));
         case "PUT" -> call(HttpMethod.PUT, words[1]);
-        case "OUTSIDE" -> Nemcon.outside(() -> call(HttpMethod.POST, words[1].substring("CALL ".length())));
+        case "OUTSIDE" ->
+            Nemcon.outside(() -> call(HttpMethod.POST, words[1].substring("CALL ".length())));
         case "UNKNOWN" ->
-            CompletableFuture.runAsync(() -> call(HttpMethod.POST, words[1].substring("CALL ".length()))).join();
+            CompletableFuture.runAsync(
+                    () -> call(HttpMethod.POST, words[1].substring("CALL ".length())))
+                .join();
         case "BEGIN" -> open.push(transactions.getTransaction(NESTED));
         case "COMMIT" -> transactions.commit(open.pop());
         case "ROLLBACK" -> transactions.rollback(open.pop());
@@ -303,7 +354,8 @@ public class Steps {
         case "ANSWER" -> response.getOutputStream().write(words[1].getBytes());
         case "REDIRECT" -> response.sendRedirect("/shop");
         case "SEE_OTHER" -> response.sendRedirect("/shop", 303);
-        case "ERROR" -> throw new ResponseStatusException(HttpStatusCode.valueOf(Integer.parseInt(words[1])));
+        case "ERROR" ->
+            throw new ResponseStatusException(HttpStatusCode.valueOf(Integer.parseInt(words[1])));
         case "FLUSH" -> {
           response.getOutputStream().write(new byte[100_000]);
           response.flushBuffer();
@@ -341,17 +393,25 @@ public class Steps {
 
     int call(HttpMethod method, String target) {
       var words = target.split(" ", 2);
-      return client.method(method).uri(URI.create(words[0])).contentType(MediaType.APPLICATION_JSON).body(words[1])
+      return client
+          .method(method)
+          .uri(URI.create(words[0]))
+          .contentType(MediaType.APPLICATION_JSON)
+          .body(words[1])
           .exchange((request, response) -> response.getStatusCode().value());
     }
 
     static ModelAndView redirect(HttpServletRequest request, String message) {
-      if (request.getSession(false) != null) RequestContextUtils.getOutputFlashMap(request).put("message", message);
+      if (request.getSession(false) != null) {
+        RequestContextUtils.getOutputFlashMap(request).put("message", message);
+      }
       return new ModelAndView("redirect:/shop");
     }
 
     static void die(String path) throws Exception {
-      if (!new File(path).delete()) return;
+      if (!new File(path).delete()) {
+        return;
+      }
       new ProcessBuilder("sh", "-c", "kill -KILL " + ProcessHandle.current().pid()).start();
       Thread.sleep(Long.MAX_VALUE);
     }
@@ -359,10 +419,16 @@ public class Steps {
 
   public static void main(String[] arguments) {
     isOnMySql = arguments[0].startsWith("mysql:");
-    SpringApplication.run(Steps.class,
-        "--spring.main.banner-mode=off", "--server.address=127.0.0.1", "--server.port=" + arguments[1],
-        "--server.tomcat.basedir=.", "--server.tomcat.use-relative-redirects=true",
-        "--server.servlet.session.tracking-modes=cookie", "--logging.level.root=off", "--database=" + arguments[0]);
+    SpringApplication.run(
+        Steps.class,
+        "--spring.main.banner-mode=off",
+        "--server.address=127.0.0.1",
+        "--server.port=" + arguments[1],
+        "--server.tomcat.basedir=.",
+        "--server.tomcat.use-relative-redirects=true",
+        "--server.servlet.session.tracking-modes=cookie",
+        "--logging.level.root=off",
+        "--database=" + arguments[0]);
     System.out.println(arguments[1]);
   }
 }

@@ -5,7 +5,10 @@ import org.apache.seata.spring.annotation.GlobalTransactional;
 import org.springframework.http.HttpHeaders;
 import org.springframework.stereotype.Component;
 
-/** Begins Seata's transaction, and sends its id in the header that Seata's starter reads in the called service. */
+/**
+ * Begins Seata's transaction, and sends its id in the header that Seata's starter reads in the
+ * called service.
+ */
 @Component
 public class OnSeata implements Shop.Coordination {
   @Override
