@@ -15,7 +15,13 @@ import (
 func main() {
 	ctx, id, nemconURL, stockURL := context.Background(), "7", os.Args[2], os.Args[3]
 	pool, err := sql.Open("pgx", os.Args[1])
+	if err != nil {
+		log.Fatal(err)
+	}
 	// PAGE: nemcon.Configure
+	if err != nil {
+		log.Fatal(err)
+	}
 	for range 2 {
 		// PAGE: nemcon.Transact
 		if err != nil {

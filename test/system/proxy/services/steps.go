@@ -157,11 +157,11 @@ func transactOn(db *gorm.DB, enlisted *sql.DB) http.HandlerFunc {
 		var body struct {
 			Steps                       []string
 			Key, KeyAt, Protocol, Value string
-			TimeoutMs                   time.Duration
+			TimeoutMs                   int
 			HasDatabase                 bool
 		}
 		json.NewDecoder(request.Body).Decode(&body)
-		options := []nemcon.TransactOption{nemcon.WithTimeout(body.TimeoutMs * time.Millisecond),
+		options := []nemcon.TransactOption{nemcon.WithTimeout(time.Duration(body.TimeoutMs) * time.Millisecond),
 			nemcon.WithKeyAt(body.KeyAt), nemcon.WithProtocol(body.Protocol)}
 		if body.Key != "" {
 			options = append(options, nemcon.WithKey(body.Key))
