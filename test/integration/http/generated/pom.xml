@@ -15,6 +15,6 @@
   </dependencies>
   <properties>
     <!-- The parameters of dependency:copy. -->
-    <artifact>org.openapitools:openapi-generator-cli:7.29.0</artifact>
+    <artifact>org.openapitools:openapi-generator-cli:7.27.0</artifact>
   </properties>
 </project>
