@@ -11,6 +11,9 @@ export function tierOf({ TIER, CI }: Readonly<Record<string, string | undefined>
   return tier;
 }
 
+/** Ends a test or a hook that hangs. It is no bound: on a busy machine a slow test is no failure. */
+export const limitMsOf = (tier: Tier): number => (tier === "soak" ? 3_600_000 : 300_000);
+
 /** The only files that CI leaves out, each with its reason. */
 export const soakOnly: Readonly<Record<string, string>> = {
   "test/soak/brokers.test.ts": "It downloads and starts Kafka and RabbitMQ, which takes minutes at any size.",
@@ -23,16 +26,16 @@ export const soakOnly: Readonly<Record<string, string>> = {
     "It installs and runs the release before from git's history, which a shallow clone lacks.",
 };
 
-/** Files that `npm test` leaves to CI, since they start many processes, wait for database servers, or search long. */
+/** Files of the core that `npm test` leaves to CI, since they start many processes or database servers, or search long. */
 const fromCiOn = [
-  "test/system/**/!(transactions|kill-at-random).test.ts",
+  "test/system/{all-stacks,enlisted-calls,telemetry}.test.ts",
+  "test/contract/{postgres,sqlite}.test.ts",
   "test/released/system/**/*.test.ts",
   "test/cli/{compare,compile-cache,completion,explore,launcher,lock,messages,serve,simulate,tx}.test.ts",
   "test/node/client/tickets-ahead.test.ts",
   "test/conformance/{crash-points,machines}.test.ts",
   "test/integration/{caller-certificates,claims,embedded,client/join,client/last,client/submit,client/transact}.test.ts",
-  "test/integration/http/{browser,console,dashboard,generated,metrics,stop}.test.ts",
-  "test/integration/databases/**/*.test.ts",
+  "test/integration/http/{console,metrics,stop}.test.ts",
   "test/lab/{bugs,explore/external,explore/planted,explore/two-phase,key-value}.test.ts",
   "test/lab/testing/{consume,crashes,default-key-home,key-home,keys,locks}.test.ts",
   "test/lab/simulate/{any-coordinator,convoys,databases-messages,databases-money,replacement,run}.test.ts",
@@ -43,7 +46,7 @@ const fromCiOn = [
   "test/sidecar/relay/at-once{,-requests}.test.ts",
   "test/runtime/journal/{crash,damage,full-disk}.test.ts",
   "test/runtime/{net/link/processes,base/telemetry/logs/lines,host/process/child,journal/shared/takeovers}.test.ts",
-  "test/tools/{soak,spec,tiers}.test.ts",
+  "test/tools/{ci-run,reporters,soak,spec,tiers}.test.ts",
 ];
 
 /**

@@ -3,6 +3,7 @@
 import functools
 import json
 import os
+import shlex
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
@@ -71,3 +72,10 @@ alchemy = pytest.fixture(each, name="alchemy", params=DRIVERS)
 sync_api = pytest.fixture(each, name="sync_api", params=["psycopg"])
 async_api = pytest.fixture(each, name="async_api", params=["asyncpg", "psycopg_async"])
 site = pytest.fixture(each, name="site", params=INTERFACES)
+
+
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    """Prints a failure when it happens. pytest keeps it until the end of the run."""
+    if report.failed:
+        command = f"bash python/run-tests {shlex.quote(report.nodeid)}"
+        print(f"\nFAILED {report.nodeid}\n{report.longreprtext}\nTo repeat it: {command}", flush=True)

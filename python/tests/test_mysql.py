@@ -1,4 +1,4 @@
-"""Services on MySQL. The contract's cases run in test/integration/databases/contract/python-mysql.test.ts."""
+"""Services on MySQL. The contract's cases run in test/suites/python/contract-mysql.test.ts."""
 
 import asyncio
 import os

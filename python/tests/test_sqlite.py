@@ -1,4 +1,4 @@
-"""Services on SQLite, as callee and as caller. The contract's cases run in test/system/sqlite/parts-python.test.ts."""
+"""Services on SQLite, as callee and as caller. The contract's cases run in test/suites/python/contract-sqlite.test.ts."""
 
 import queue
 import sqlite3

@@ -1,4 +1,4 @@
-/** `nemcon completion` offers what the commands define. Real shells are in test/system/manual/completion.test.ts. */
+/** `nemcon completion` offers what the commands define. Real shells are in test/suites/manual/completion.test.ts. */
 
 import { expect, test } from "vitest";
 import type { Offer } from "../../cli/completion/values.ts";

@@ -1,4 +1,4 @@
-/** Which commits `nemcon serve --restore` may settle by itself. test/system/replicas/restore.test.ts settles them. */
+/** Which commits `nemcon serve --restore` may settle by itself. test/suites/replicas/restore.test.ts settles them. */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

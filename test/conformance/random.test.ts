@@ -20,15 +20,12 @@ const count = Number(SEEDS ?? (SEED === undefined || inSoak ? byTier({ quick: 20
 test.each([...names, "mixed"] as const)(
   `%s: the rules hold on seeds ${first} to ${first + count - 1}`,
   async (protocol) => expect(await broken(protocol, count)).toBe(""),
-  600_000,
 );
 
 // Of mixed runs every other one moves money as it is.
 const transfers = Math.ceil(count / 5);
-test.each(names)(
-  `%s, money: the rules hold on seeds ${first} to ${first + transfers - 1}`,
-  async (protocol) => expect(await broken(protocol, transfers, { workload: "money" })).toBe(""),
-  600_000,
+test.each(names)(`%s, money: the rules hold on seeds ${first} to ${first + transfers - 1}`, async (protocol) =>
+  expect(await broken(protocol, transfers, { workload: "money" })).toBe(""),
 );
 
 const later = Math.ceil(count / 20);
@@ -38,10 +35,8 @@ test.each(
       (storage) => [protocol, storage] as const,
     ),
   ),
-)(
-  `%s, %s: the rules hold on seeds ${first} to ${first + later - 1}`,
-  async (protocol, storage) => expect(await broken(protocol, later, { storage })).toBe(""),
-  600_000,
+)(`%s, %s: the rules hold on seeds ${first} to ${first + later - 1}`, async (protocol, storage) =>
+  expect(await broken(protocol, later, { storage })).toBe(""),
 );
 
 /** @returns the first schedule that breaks a rule, in words and as a trace; "": none does */

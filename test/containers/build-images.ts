@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { chownSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { condaPrograms } from "../support/conda.ts";
-import { buildahIn, buildImage, copyInto, makeSystem } from "../system/deployment/buildah.ts";
+import { buildahIn, buildImage, copyInto, makeSystem } from "../support/deployment/buildah.ts";
 
 const [directory] = process.argv.slice(2);
 assert(directory !== undefined, "Name a folder for the archives.");

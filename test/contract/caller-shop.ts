@@ -13,7 +13,7 @@ import { freePorts } from "../../runtime/host/process/ports.ts";
 import { main } from "../support/command.ts";
 import { startServer } from "../support/database-servers.ts";
 import type { CommandLine } from "../support/orms.ts";
-import { eventually, NEVER_MS, Server } from "../system/processes.ts";
+import { eventually, NEVER_MS, Server } from "../support/processes/processes.ts";
 import { startPuppet, type Puppet } from "./puppet.ts";
 
 /** Builds a program that takes a database's address and a port, and runs steps. */

@@ -10,7 +10,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { shared } from "../node/enlist/shared.ts";
+import { shared } from "../support/shared.ts";
 import { openShop, startSecureServer, TRACE_ID, type BuildCaller } from "./caller-shop.ts";
 
 const add = (name: string) => `INSERT INTO item VALUES ('${name}')`;

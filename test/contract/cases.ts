@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { parse } from "yaml";
 import { z } from "zod";
+import { inSoak } from "../support/counts.ts";
 
 /**
  * `own` and `branch` are Node's routes on PostgreSQL, and `mysql` is its branch route on MariaDB and MySQL.
@@ -75,6 +76,14 @@ const folder = new URL("cases/", import.meta.url);
 export const rules = readdirSync(folder)
   .toSorted()
   .map((file) => rule.parse(parse(readFileSync(new URL(file, folder), "utf8"))));
+
+/**
+ * The cases for a variant of an implementation that runs all of them elsewhere: the first ones of each rule, and in the
+ * soak all.
+ */
+export function firstCases(count = 1, all = rules): typeof rules {
+  return inSoak ? all : all.map((each) => ({ ...each, cases: each.cases.slice(0, count) }));
+}
 
 export function caseNamed(name: string): ContractCase {
   return rules.flatMap(({ cases }) => cases).find((each) => each.case === name)!;

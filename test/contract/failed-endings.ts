@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { describe, expect, test } from "vitest";
-import { until } from "../integration/databases/cluster.ts";
+import { until } from "../support/databases/cluster.ts";
 import { callPuppet, type Puppet } from "./puppet.ts";
 import type { SharedStage, StartPuppet } from "./suite.ts";
 

@@ -3,7 +3,7 @@
 import { describe } from "vitest";
 import { inSoak } from "../support/counts.ts";
 import { isMissing } from "../support/database-servers.ts";
-import { rules, type ContractCase, type Implementation } from "./cases.ts";
+import { firstCases, rules, type ContractCase, type Implementation } from "./cases.ts";
 import { describeFailedXaEndings } from "./failed-endings.ts";
 import type { Puppet } from "./puppet.ts";
 import { testRaces } from "./races.ts";
@@ -57,8 +57,6 @@ export function describeXa(
       (url, caller, coordinatorUrl) => start(url, usualLevel, caller, coordinatorUrl),
       { parts: "allowed", ...flags },
     );
-    const count = inSoak || stack === "xa" ? undefined : 1;
-    const chosen = rulesAt(usualLevel).map((rule) => ({ ...rule, cases: rule.cases.slice(0, count) }));
-    describeContract(stage, ["xa", stack], chosen);
+    describeContract(stage, ["xa", stack], stack === "xa" ? rulesAt(usualLevel) : firstCases(1, rulesAt(usualLevel)));
   });
 }

@@ -17,7 +17,7 @@ import type { Envelope } from "../../runtime/engine/index.ts";
 import { fromServiceError, OperatorStub } from "../../runtime/net/grpc/index.ts";
 import { silentLog } from "../../runtime/base/telemetry/logs/index.ts";
 import { securityOf, type NodeRole } from "../../runtime/net/index.ts";
-import { Stranger } from "../system/stranger.ts";
+import { Stranger } from "../support/processes/stranger.ts";
 import { until } from "./client/cluster.ts";
 
 const certs = mkdtempSync(join(tmpdir(), "nemcon-claims-"));

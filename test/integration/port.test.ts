@@ -11,7 +11,7 @@ import { prepareCoordinator } from "../../coordinator/index.ts";
 import { prepareParticipant } from "../../participant/index.ts";
 import { serveNodes, type NodeComponents } from "../../runtime/server/index.ts";
 import { silentLog } from "../../runtime/base/telemetry/logs/index.ts";
-import { eventually } from "../system/processes.ts";
+import { eventually } from "../support/processes/processes.ts";
 
 test.each([
   ["are ready when they have linked, if nobody else is in the cluster", [], true],

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { buildahIn, buildImage } from "../system/deployment/buildah.ts";
+import { buildahIn, buildImage } from "../support/deployment/buildah.ts";
 
 const [directory] = process.argv.slice(2);
 assert(directory !== undefined, "Name a folder for the archives.");

@@ -6,7 +6,7 @@ import { before, test, type TestContext } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { createTables, ordersDuring, type Figures } from "./orders.ts";
 import { attempt, run, until } from "./shell.ts";
-import * as manual from "../support/manual.ts";
+import * as manual from "../support/manual/sections.ts";
 
 const LOST_NODES = Number(process.argv[2] ?? 1);
 const KUBECTL = "kubectl --namespace shop";

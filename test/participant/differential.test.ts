@@ -27,7 +27,7 @@ import {
   show,
   showResult,
 } from "./resources/sqlite/plain.ts";
-import { byTier, firstSeed, LONG_TEST_MS } from "../support/counts.ts";
+import { byTier, firstSeed } from "../support/counts.ts";
 
 const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? byTier({ quick: 4, ci: 4, soak: 300 }));
 const first = Number(process.env["DIFFERENTIAL_SEED"] ?? firstSeed);
@@ -164,7 +164,7 @@ const MODES = [
   ["called", "cheapest"],
 ] as const;
 
-test.each(MODES)("%s branches do what plain SQLite does, %s way", { timeout: LONG_TEST_MS }, (mode, ways) => {
+test.each(MODES)("%s branches do what plain SQLite does, %s way", (mode, ways) => {
   let [branches, failures] = [0, 0];
   // Each mode has schemas of its own.
   const start = first + runs * MODES.findIndex((each) => each[0] === mode && each[1] === ways);

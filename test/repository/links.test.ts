@@ -6,7 +6,7 @@ import { join, normalize } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { inCi } from "../support/counts.ts";
-import { headingsOf, textOf } from "../system/manual/page.ts";
+import { headingsOf, textOf } from "../support/manual/page.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 

@@ -2,8 +2,8 @@
 
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { all as tested } from "../support/manual.ts";
-import { examplesOf } from "../system/manual/page.ts";
+import { all as tested } from "../support/manual/sections.ts";
+import { examplesOf } from "../support/manual/page.ts";
 
 const root = new URL("../../", import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, root), "utf8");

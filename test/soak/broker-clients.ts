@@ -1,7 +1,7 @@
 /** The other side of each broker: it publishes events to `checkout`, and reads what the service publishes to `placed`. */
 
 import { onTestFinished } from "vitest";
-import type { Untyped } from "../integration/databases/enlist/servers.ts";
+import type { Untyped } from "../support/enlist/servers.ts";
 
 export interface BrokerClient {
   publish(orders: readonly number[], idPrefix?: string): Promise<void>;

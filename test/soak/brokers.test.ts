@@ -12,11 +12,11 @@ import { ReleaseCluster } from "../released/data/cluster.ts";
 import { startKafka, startRabbitMq } from "../support/brokers.ts";
 import { startServer, type DatabaseServer } from "../support/database-servers.ts";
 import { nodeQueues, pythonQueues } from "../support/queues.ts";
-import { examplesOf } from "../system/manual/page.ts";
-import { eventually, main, progresses } from "../system/processes.ts";
+import { examplesOf } from "../support/manual/page.ts";
+import { eventually, main, progresses } from "../support/processes/processes.ts";
 import { kafkaClient, rabbitClient } from "./broker-clients.ts";
 import { Supervised } from "./supervised.ts";
-import * as manual from "../support/manual.ts";
+import * as manual from "../support/manual/sections.ts";
 
 const EVENTS = Number(process.env["EVENTS"] ?? 10_000);
 const ORDERS = Array.from({ length: EVENTS }, (_, order) => order);

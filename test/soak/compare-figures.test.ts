@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { findingsOf, resultsOf } from "../../lab/compare/index.ts";
 import { nemconAlone } from "../cli/nemcon.ts";
-import { expectTrueHeadlines, type Parsed } from "../system/lab/recomputed.ts";
+import { expectTrueHeadlines, type Parsed } from "../lab/compare/recomputed.ts";
 
 const root = mkdtempSync(join(tmpdir(), "nemcon-figures-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

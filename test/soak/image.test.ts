@@ -9,8 +9,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { parse } from "yaml";
 import { freePorts } from "../../runtime/host/process/ports.ts";
 import { startServer, type DatabaseServer } from "../support/database-servers.ts";
-import { buildImage, canBuildImages } from "../system/deployment/buildah.ts";
-import { Containers, deploy, type ComposeService, type Image, type Running } from "../system/deployment/containers.ts";
+import { buildImage, canBuildImages } from "../support/deployment/buildah.ts";
+import { Containers, deploy, type ComposeService, type Image, type Running } from "../support/deployment/containers.ts";
 
 /** Orders commit before and after a loss, one that is sold out leaves nothing, and a repeated one counts once. */
 async function expectOrders(

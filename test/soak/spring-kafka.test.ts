@@ -13,13 +13,13 @@ import { pipeline } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../runtime/host/process/ports.ts";
 import { startPuppet } from "../contract/puppet.ts";
-import { ownFolder, programOf } from "../node/enlist/service.ts";
+import { ownFolder, programOf } from "../support/programs.ts";
 import { startKafka } from "../support/brokers.ts";
 import { startServer } from "../support/database-servers.ts";
 import { javaOrms } from "../support/orms.ts";
 import { nodeQueues } from "../support/queues.ts";
-import { pageOf } from "../system/manual/page.ts";
-import { eventually, progresses, Server } from "../system/processes.ts";
+import { pageOf } from "../support/manual/page.ts";
+import { eventually, progresses, Server } from "../support/processes/processes.ts";
 import { Supervised } from "./supervised.ts";
 
 /** The listener halts itself at the step after which a message is named, if the folder HALTS has a file of that name. */
@@ -85,7 +85,7 @@ async function openTopic(folder: string, address: string) {
 
 async function startAll() {
   const [folder, take] = [ownFolder(), pageOf("java/README.md#beginning-a-transaction")];
-  writeFileSync(join(folder, "Listener.java"), programOf("../../../soak/services/Listener.java", take));
+  writeFileSync(join(folder, "Listener.java"), programOf(new URL("services/Listener.java", import.meta.url), take));
   const [java, postgres, kafka, [port, stockPort]] = await Promise.all([
     javaOrms(folder, ["-parameters", "-d", ".", "Listener.java"], true, "boot-kafka"),
     startServer("postgres"),

@@ -5,12 +5,12 @@ import { Pool } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Client, Outcome } from "../../node/client/index.ts";
 import type * as Orm from "../../node/enlist/index.ts";
-import { sharedOrms, sharedServer, type Untyped } from "../integration/databases/enlist/servers.ts";
+import { sharedOrms, sharedServer, type Untyped } from "../support/enlist/servers.ts";
 import { ReleaseCluster, type Layout } from "../released/data/cluster.ts";
 import { releaseOf, type Release } from "../released/data/release.ts";
 import { temporaryDirectory } from "../runtime/journal/journals.ts";
 import { isMissing, serverKinds, startServer } from "../support/database-servers.ts";
-import { progresses, type Server } from "../system/processes.ts";
+import { progresses, type Server } from "../support/processes/processes.ts";
 
 const TABLE = "CREATE TABLE entry (number INTEGER NOT NULL)";
 /** Ends a test that hangs, and bounds no time. */

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { chromium, type Browser } from "playwright-core";
-import { RECOVERY_MS } from "../system/processes.ts";
+import { RECOVERY_MS } from "./processes/processes.ts";
 import { inCi } from "./counts.ts";
 
 const program = (process.env["PATH"] ?? "")

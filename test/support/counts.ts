@@ -12,9 +12,6 @@ export const inCi = tier !== "quick";
 /** Chooses counts and combinations, and never whether a test runs. */
 export const inSoak = tier === "soak";
 
-/** Ends a long test that hangs. In CI it must fail while the run still has the time to say so. */
-export const LONG_TEST_MS = inSoak ? 3_600_000 : 600_000;
-
 /** Where random tests begin. The soak draws a new one for each run. */
 export const firstSeed = Number(process.env["SEED"] ?? 1);
 

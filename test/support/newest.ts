@@ -9,7 +9,7 @@ const folder = join(serversFolder, "newest");
 
 export const isNewestMissing = !inCi && !existsSync(join(folder, "bin"));
 
-/** The variables by which test/node/enlist/frameworks/launch.ts chooses them. */
+/** The variables by which test/support/frameworks/launch.ts chooses them. */
 export const NEWEST = {
   RUBY: process.env["RUBY"] ?? join(folder, "bin/ruby"),
   PHP: join(folder, "bin/php"),

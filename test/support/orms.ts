@@ -73,6 +73,11 @@ export async function installed(
   return kept;
 }
 
+/** @returns the folder with Node's ORMs */
+export async function nodeModules(): Promise<string> {
+  return join(await installed("node", ["package.json", "package-lock.json"], NPM_INSTALL), "node_modules");
+}
+
 /**
  * Makes an empty folder a project whose modules can import Node's ORMs, `nemcon` and `nemcon/orm`.
  *
@@ -80,7 +85,7 @@ export async function installed(
  * @returns what runs a module of that folder
  */
 export async function nodeOrms(folder: string, prismaModels?: string, provider = "postgresql"): Promise<CommandLine> {
-  const modules = join(await installed("node", ["package.json", "package-lock.json"], NPM_INSTALL), "node_modules");
+  const modules = await nodeModules();
   const { dependencies } = JSON.parse(readFileSync(join(packages, "package.json"), "utf8")) as { dependencies: object };
   for (const scope of ["@hono", "@nestjs", "@prisma", "@sentry", "@trpc", "@types"])
     mkdirSync(join(folder, "node_modules", scope), { recursive: true });

@@ -1,6 +1,6 @@
 /** The outbox table as the manual defines it. */
 
-import { examplesOf } from "../system/manual/page.ts";
+import { examplesOf } from "./manual/page.ts";
 
 const MARKS = { sqlite: "AUTOINCREMENT", postgres: "IDENTITY", mariadb: "AUTO_INCREMENT" };
 

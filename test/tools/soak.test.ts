@@ -9,16 +9,16 @@ import { runJob } from "../../tools/soak/job.ts";
 import { kindsIn, Turns, type Job } from "../../tools/soak/work.ts";
 import { leftOut } from "../../tools/tiers.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
-import { isAlive } from "../system/dev.ts";
+import { isAlive } from "../support/processes/dev.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const kinds = await kindsIn(root);
 
 test.each([
-  ["kills", "test/system/kill-at-write/3pc.test.ts"],
-  ["long-lived", "test/system/load/long-lived.test.ts"],
-  ["load", "test/system/load/million.test.ts"],
-  ["processes", "test/system/recovery/by-hand.test.ts"],
+  ["kills", "test/suites/protocols/kill-at-write/3pc.test.ts"],
+  ["long-lived", "test/suites/servers/load/long-lived.test.ts"],
+  ["load", "test/suites/servers/load/million.test.ts"],
+  ["processes", "test/suites/recovery/by-hand.test.ts"],
   ["models", "test/lab/explore/paxos-commit.test.ts"],
   ["statements", "test/participant/differential.test.ts"],
   ["schedules", "test/lab/simulate/databases-money.test.ts"],

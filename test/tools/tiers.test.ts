@@ -10,13 +10,14 @@ import { tierOf } from "../../tools/tiers.ts";
 import { freshDirectory } from "../cli/nemcon.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const quick = ["test/a.test.ts", "test/released/a.test.ts", "test/system/clients/transactions.test.ts"];
-const ci = ["test/released/system/a.test.ts", "test/system/a.test.ts", "test/system/kill-at-write/2pc.test.ts"];
+const quick = ["test/a.test.ts", "test/released/a.test.ts", "test/system/transactions.test.ts"];
+const ci = ["test/released/system/a.test.ts", "test/system/all-stacks.test.ts"];
+const [go, java] = ["test/suites/go/a.test.ts", "test/suites/java/a.test.ts"];
 const soak = "test/soak/image.test.ts";
 
 // The path of every program in it contains `test/`, as that of a named file does.
 const clone = join(freshDirectory(afterAll), "latest", "nemcon");
-for (const file of [...quick, ...ci, soak]) {
+for (const file of [...quick, ...ci, go, java, soak]) {
   mkdirSync(dirname(join(clone, file)), { recursive: true });
   writeFileSync(join(clone, file), "");
 }
@@ -28,8 +29,9 @@ test.each<[what: string, environment: Record<string, string>, args: string[], fi
   ["npm test, in a clone under latest/", {}, [], quick],
   ["an option that names a test", {}, ["-t", "test/system"], quick],
   ["CI=true", { CI: "true" }, [], [...quick, ...ci]],
-  ["CI's shards", { CI: "true" }, ["--shard=1/1"], [...quick, ...ci]],
-  ["a file of CI that is named", {}, ["test/system/a."], ["test/system/a.test.ts"]],
+  ["a suite's folder", { CI: "true" }, ["test/suites/go/"], [go]],
+  ["a suite's project", {}, ["--project", "java"], [java]],
+  ["a file of CI that is named", {}, ["test/system/all-"], ["test/system/all-stacks.test.ts"]],
   ["a file of the soak that is named", {}, [soak], [soak]],
 ])("%s", async (_what, environment, args, files) => {
   const vitest = join(clone, "node_modules", "vitest", "vitest.mjs");

@@ -8,7 +8,7 @@ export interface Area {
   /** The only test files that a source's mutants meet, by the start of its path. The first entry that fits counts. */
   readonly nearest?: Readonly<Record<string, readonly string[]>>;
   /**
-   * For an area whose worker is costly to replace, since it keeps servers (test/node/enlist/shared.ts). A mutant of a constant
+   * For an area whose worker is costly to replace, since it keeps servers (test/support/shared.ts). A mutant of a constant
    * loads these folders anew, and a test that hangs fails within the worker.
    */
   readonly reloaded?: readonly string[];
@@ -17,7 +17,7 @@ export interface Area {
 }
 
 const machines = ["test/runtime/engine", "test/coordinator/ids"];
-const databases = "test/integration/databases";
+const databases = "test/suites/databases";
 
 /** Long tests of other code, which no area runs: each mutant that survives would cost all their time. */
 export const tooLong = ["test/coordinator/ids/ids.test.ts", "test/coordinator/admission/admission.test.ts"];
@@ -73,7 +73,10 @@ const nearestToOrm = {
       "routes/sqlite/driver",
       "adapters/sqlite/knex",
       "adapters/sqlite/typeorm",
-    ].map((name) => [`node/enlist/${name}`, [...unit("own-connection"), "test/system/sqlite/own-connection.test.ts"]]),
+    ].map((name) => [
+      `node/enlist/${name}`,
+      [...unit("own-connection"), "test/suites/node/sqlite-own-connection.test.ts"],
+    ]),
   ),
   "node/enlist/routes/sqlite/": [...unit("texts"), ...served("sqlite")],
   "node/enlist/adapters/sqlite/": served("sqlite"),

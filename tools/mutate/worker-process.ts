@@ -55,7 +55,7 @@ export class WorkerProcess {
     if (child.kill("SIGKILL")) await once(child, "exit");
     await endGroup(child.pid);
     this.socket.destroy();
-    // A server that the worker has kept may have its data elsewhere (test/node/enlist/shared.ts).
+    // A server that the worker has kept may have its data elsewhere (test/support/shared.ts).
     for (const link of globSync(join(this.folder, "kept-*"))) removeFolder(readlinkSync(link));
     removeFolder(this.folder);
   }

@@ -23,18 +23,18 @@ export interface Kind {
 
 /** The kind of a test file is the first one whose pattern it matches. */
 const patterns = {
-  "long-lived": /system\/load\/long-lived\./,
-  kills: /kill-at-|system\/\w+\/(databases|old-copies|pipeline)\./,
-  load: /system\/\w+\/(bench|bench-\w+|flood|million|overload|sidecar|streams)\.|participant\/retention/,
-  processes: /^test\/(system|released|cli|integration)\//,
+  "long-lived": /load\/long-lived\./,
+  kills: /kill-at-|suites\/.*\/(transfers|old-copies|pipeline)\./,
+  load: /suites\/.*\/(bench|bench-\w+|flood|million|overload|sidecar|streams)\.|participant\/retention/,
+  processes: /^test\/(suites|system|contract|released|cli|integration)\//,
   models: /explore\/|ballots|tools\/spec/,
   statements: /^test\/participant\//,
   schedules: /./,
 } as const;
 
-/** What a test file names if it does more in the soak, or takes a seed: itself, or by one of these two modules. */
+/** What a test file names if it does more in the soak, or takes a seed: itself, or by a helper. */
 const DOES_MORE =
-  /\b(inSoak|byTier|covering|coveredWith|TIER|firstSeed|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
+  /\b(inSoak|byTier|covering|coveredWith|TIER|firstSeed|firstCases|describeXa|testRaces|keyedOrders|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
 
 function testFile(file: string, seed: number): Job {
   return {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The standard library reads no YAML, so test/system/packages/go/module.test.ts passes the contract's file as JSON.
+// The standard library reads no YAML, so test/suites/go/module.test.ts passes the contract's file as JSON.
 func TestStatementsOfTheContract(t *testing.T) {
 	given := os.Getenv("NEMCON_STATEMENTS")
 	if given == "" {

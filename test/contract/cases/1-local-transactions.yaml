@@ -72,7 +72,7 @@ elsewhere:
   - request: "leaves a local transaction open, or in Node keeps a connection unused for 5 seconds after its response"
     remedy: "end the transaction, and release the connection, before the response"
     in: [own, branch, mysql, sqlalchemy, django, shared, spring, rails, laravel, go, xa]
-    test: test/integration/databases/enlist/handlers.ts
+    test: test/suites/node/enlist/handlers.ts
   - request: "calls a function that changes a setting, where one function of the database has `set_config(name, value, true)` and another has `false`"
     remedy: "make all functions set it in the same way, with a constant `is_local`"
     in: [sqlalchemy, django, shared]
@@ -80,4 +80,4 @@ elsewhere:
   - request: "calls a service through the proxy, rolls the local transaction around that call back, and answers below 400"
     remedy: "answer with a status of 400 or more"
     in: [spring, rails, laravel, go]
-    test: test/integration/databases/recipe-traps.test.ts
+    test: test/suites/php-ruby/traps.test.ts

@@ -28,24 +28,24 @@ elsewhere:
   - request: "sets a session's setting differently on two connections, or lets them compete for a session's advisory lock"
     remedy: "use `SET LOCAL` and `pg_advisory_xact_lock`"
     in: [own, sqlalchemy, django, shared]
-    test: test/integration/databases/enlist/handlers.ts
+    test: test/suites/node/enlist/handlers.ts
   - request: "asks for `lastval()`, `LAST_INSERT_ID()` or `ROW_COUNT()` after another connection's statement"
     remedy: "use `RETURNING`, or the statement's own result"
     in: [own, branch, mysql]
-    test: test/integration/databases/enlist/mysql.test.ts
+    test: test/suites/node/enlist/mysql.test.ts
   - request: "rolls back a local transaction during which another connection has called a function that may write"
     remedy: "call the function outside the local transaction"
     in: [branch, mysql]
-    test: test/integration/databases/enlist/branch.test.ts
+    test: test/suites/node/enlist/branch.test.ts
   - request: "uses its database through another thread or connection, loses its connection, or writes to another database"
     remedy: "use the request's own connection, or move the work after the commit"
     in: [rails, laravel]
-    test: test/integration/databases/recipe-traps.test.ts
+    test: test/suites/php-ruby/traps.test.ts
   - request: "is open while the process sends a statement without a context, as by `db.Exec`"
     remedy: "pass the request's context, or that of `Outside`"
     in: [go]
-    test: test/system/packages/go/traps.test.ts
+    test: test/suites/go/traps.test.ts
   - request: "writes to a second enlisted database"
     remedy: "move the write into `AfterCommit`"
     in: [go]
-    test: test/system/packages/go/traps.test.ts
+    test: test/suites/go/traps.test.ts

@@ -386,12 +386,12 @@ cases:
 elsewhere:
   - request: "meets a serialization failure, a deadlock or [the guard](#the-guard), or blocks an older transaction in [a deadlock over databases](../use/calls.md#hot-rows-and-deadlocks)"
     remedy: "nothing: the reason is `CONFLICT`, and the caller's `transact` retries"
-    test: test/integration/databases/enlist/isolation.test.ts
+    test: test/suites/node/enlist/isolation.test.ts
   - request: "does not get a lock, also with `NOWAIT`"
     remedy: "nothing: `transact` retries"
     in: [branch, mysql, shared]
-    test: test/integration/databases/enlist/branch.test.ts
+    test: test/suites/node/enlist/branch.test.ts
   - request: "has a statement cancelled, or a lock wait time out"
     remedy: "nothing if the participant has cancelled a lock wait, since `transact` retries; otherwise shorten the statement"
     in: [own]
-    test: test/integration/databases/enlist/statements.test.ts
+    test: test/suites/node/enlist/statements.test.ts

@@ -65,8 +65,8 @@ elsewhere:
   - request: "changes a table, and then reads it through a replica's pool or another pool without a ticket"
     remedy: "read that table through the pool that has written"
     in: [own, sqlalchemy, django, shared, go]
-    test: test/integration/databases/enlist/isolation.test.ts
+    test: test/suites/node/enlist/isolation.test.ts
   - request: "calls a service of the same participant from within a local transaction, or leaves a local transaction idle for 3 seconds while another call waits"
     remedy: "make calls outside the local transaction"
     in: [branch, mysql, shared]
-    test: test/integration/databases/enlist/branch.test.ts
+    test: test/suites/node/enlist/branch.test.ts

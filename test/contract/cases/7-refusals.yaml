@@ -43,11 +43,11 @@ elsewhere:
   - request: "waits for a connection while Node's pool gives none to any joined request for 3 seconds, or until the timeout of Python's pool"
     remedy: "enlarge the pool: a request keeps its connection while it calls other services"
     in: [own, sqlalchemy, django, shared]
-    test: test/integration/databases/enlist/statements.test.ts
+    test: test/suites/node/enlist/statements.test.ts
   - request: "streams a response of more than 1 MiB, or uses `COPY` or a driver's streaming cursor"
     remedy: "serve it without a ticket"
     in: [own, branch, mysql, sqlalchemy, django, shared]
-    test: test/integration/databases/enlist/handlers.ts
+    test: test/suites/node/enlist/handlers.ts
   - request: "calls `service.transact`"
     remedy: "use `service.atomic`"
     in: [own, branch, mysql]
@@ -63,44 +63,44 @@ elsewhere:
   - request: "gets a result over 1 MiB, or from PostgreSQL or SQLite over 10,000 rows"
     remedy: "read with `LIMIT`"
     in: [branch, mysql, shared]
-    test: test/integration/databases/enlist/branch.test.ts
+    test: test/suites/node/enlist/branch.test.ts
   - request: "sends several statements in one text"
     remedy: "send each one alone"
     in: [branch, mysql]
-    test: test/integration/databases/enlist/branch.test.ts
+    test: test/suites/node/enlist/branch.test.ts
   - request: "changes the session by `SET`, `changeUser` or `reset`"
     remedy: "use the participant's address, or `SET LOCAL`"
     in: [branch, mysql]
-    test: test/integration/databases/enlist/mysql.test.ts
+    test: test/suites/node/enlist/mysql.test.ts
   - request: "sends [what a branch refuses](../use/databases.md), such as `LISTEN` or `LOAD DATA`"
     remedy: "do that in a request without a ticket"
     in: [branch, mysql, shared]
-    test: test/integration/databases/enlist/branch.test.ts
+    test: test/suites/node/enlist/branch.test.ts
   - request: "uses node-postgres's `binary` or pg-native, or mysql2's `attributes` or a `charset` other than utf8mb4"
     remedy: "leave the option out"
     in: [branch, mysql]
-    test: test/integration/databases/enlist/mysql.test.ts
+    test: test/suites/node/enlist/mysql.test.ts
   - request: "returns an Observable or a generator to `join` or `transact`"
     remedy: "[consume it within the work](../../node/enlist/README.md#lazy-results)"
     in: [own, branch, mysql]
-    test: test/integration/databases/enlist/frameworks.test.ts
+    test: test/suites/node/enlist/frameworks.test.ts
   - request: "borrows through a wrapper of Knex or Sequelize that returns a connection from elsewhere"
     remedy: "let the wrapper return what the original method returns"
     in: [own, branch, mysql]
-    test: test/integration/databases/enlist/packages.test.ts
+    test: test/suites/node/enlist/packages.test.ts
   - request: "returns a `StreamedResponse`"
     remedy: "serve it without a ticket"
     in: [laravel]
-    test: test/integration/databases/recipe-traps.test.ts
+    test: test/suites/php-ruby/traps.test.ts
   - request: "uses `COPY`, or sends `BEGIN` or `COMMIT` as text"
     remedy: "use `INSERT`, and `BeginTx`"
     in: [go]
-    test: test/system/packages/go/traps.test.ts
+    test: test/suites/go/traps.test.ts
   - request: "has a statement that goes on for a second after its context has ended"
     remedy: "limit it by `SET LOCAL statement_timeout`"
     in: [go]
-    test: test/system/packages/go/traps.test.ts
+    test: test/suites/go/traps.test.ts
   - request: "waits 3 seconds for a second connection in `Outside`"
     remedy: "enlarge the pool, or move the statement into `AfterCommit`"
     in: [go]
-    test: test/system/packages/go/traps.test.ts
+    test: test/suites/go/traps.test.ts

@@ -59,4 +59,4 @@ elsewhere:
   - request: rolls a local transaction back, after a `send`, `afterCommit` or `onAbort` that may belong to other work beside it
     remedy: use a loop in place of `Promise.all` or threads, or make these calls afterwards
     in: [own, branch, mysql, sqlalchemy, django, shared]
-    test: test/integration/databases/enlist/effects.test.ts
+    test: test/suites/node/enlist/effects.test.ts

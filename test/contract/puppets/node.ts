@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { createPool } from "mariadb";
 import { Pool } from "pg";
 import { enlist, type Service, type EnlistOptions } from "../../../node/enlist/index.ts";
-import type { Untyped } from "../../integration/databases/enlist/servers.ts";
+import type { Untyped } from "../../support/enlist/servers.ts";
 import type { Answer, Puppet } from "../puppet.ts";
 
 interface Connection {

@@ -3,7 +3,7 @@
 import Database from "better-sqlite3";
 import { lenderOf, type SqliteOptions } from "../../../node/enlist/adapters/sqlite/service.ts";
 import { enlist, enlistSqlite } from "../../../node/enlist/index.ts";
-import type { Untyped } from "../../integration/databases/enlist/servers.ts";
+import type { Untyped } from "../../support/enlist/servers.ts";
 import { serve, texts } from "./node.ts";
 
 type Need = (name: string) => Untyped;

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { AnyCoordinator } from "../../../node/client/connection/any-coordinator.ts";
 import { connect, type Transaction } from "../../../node/client/index.ts";
 import { freePorts } from "../../../runtime/host/process/ports.ts";
-import { ADD, ExternalCluster } from "../databases/cluster.ts";
+import { ADD, ExternalCluster } from "../../support/databases/cluster.ts";
 
 const ticketAt = async (tx: Transaction, name = "a") => String((await tx.on(name).run({ ticket: {} })).rows[0]?.[0]);
 const notJoined = (text: string) => ({ kind: "aborted", reason: "NOT_JOINED", detail: expect.stringContaining(text) });

@@ -4,7 +4,7 @@ import { Client as GrpcClient, status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { CallStream } from "../../../node/client/connection/call-stream.ts";
 import { TransactionAborted, type Client, type Result, type Transaction } from "../../../node/client/index.ts";
-import { call, Stubs } from "../../system/stubs.ts";
+import { call, Stubs } from "../../support/processes/stubs.ts";
 import { Cluster, until } from "./cluster.ts";
 import type { Proxy } from "./proxy.ts";
 

@@ -5,7 +5,7 @@ import { ConnectedClient } from "../../../node/client/client.ts";
 import { AnyCoordinator } from "../../../node/client/connection/any-coordinator.ts";
 import { grpcDial, type Dial } from "../../../node/client/connection/connection.ts";
 import { systemTime, Time } from "../../../node/client/time.ts";
-import { NEVER_MS } from "../../system/processes.ts";
+import { NEVER_MS } from "../../support/processes/processes.ts";
 import { Cluster, until } from "./cluster.ts";
 
 const SHOWN_MS = 2_000;

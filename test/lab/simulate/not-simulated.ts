@@ -7,7 +7,7 @@ export const notSimulated = [
   },
   {
     files: ["participant/test-databases.ts"],
-    tests: ["test/integration/databases/test-cluster.test.ts"],
+    tests: ["test/suites/node/test-cluster.test.ts"],
   },
   {
     files: ["participant/lacking-votes.ts"],
@@ -15,11 +15,11 @@ export const notSimulated = [
   },
   {
     files: ["participant/outbox/"],
-    tests: ["test/participant/outbox/", "test/integration/databases/outbox.test.ts", "test/system/outbox/"],
+    tests: ["test/participant/outbox/", "test/suites/databases/outbox.test.ts", "test/suites/sidecar/outbox/"],
   },
   {
     files: ["node/client/", "runtime/base/values/client-port.ts"],
-    tests: ["test/node/client/", "test/integration/client/", "test/system/clients/client.test.ts"],
+    tests: ["test/node/client/", "test/integration/client/", "test/suites/servers/clients/client.test.ts"],
   },
   {
     files: [
@@ -33,7 +33,7 @@ export const notSimulated = [
       "runtime/base/packing/names-and-ids.ts",
       "runtime/base/packing/recent-ids.ts",
     ],
-    tests: ["test/runtime/", "test/system/protocols/mesh.test.ts"],
+    tests: ["test/runtime/", "test/suites/protocols/mesh.test.ts"],
   },
   {
     files: [
@@ -48,9 +48,9 @@ export const notSimulated = [
     tests: [
       "test/runtime/journal/",
       "test/lab/simulate/databases-operations.test.ts",
-      "test/system/kill-at-write/",
-      "test/system/protocols/kill-at-random.test.ts",
-      "test/system/recovery/way-back.test.ts",
+      "test/suites/protocols/kill-at-write/",
+      "test/system/kill-at-random.test.ts",
+      "test/suites/recovery/way-back.test.ts",
     ],
   },
   {
@@ -73,7 +73,7 @@ export const notSimulated = [
       "coordinator/ids/stream-ids.ts",
       "runtime/api/",
     ],
-    tests: ["test/coordinator/", "test/runtime/api/", "test/system/clients/streams.test.ts"],
+    tests: ["test/coordinator/", "test/runtime/api/", "test/suites/servers/clients/streams.test.ts"],
   },
   {
     files: [
@@ -85,7 +85,7 @@ export const notSimulated = [
       "coordinator/cluster/roster.ts",
       "coordinator/api/watchers.ts",
     ],
-    tests: ["test/coordinator/", "test/system/recovery/operator.test.ts"],
+    tests: ["test/coordinator/", "test/suites/recovery/operator.test.ts"],
   },
   {
     files: [
@@ -94,7 +94,7 @@ export const notSimulated = [
       "participant/roster-links.ts",
       "participant/reads.ts",
     ],
-    tests: ["test/system/clients/interactive.test.ts", "test/system/clients/transactions.test.ts"],
+    tests: ["test/suites/servers/clients/interactive.test.ts", "test/system/transactions.test.ts"],
   },
   {
     files: [
@@ -114,7 +114,7 @@ export const notSimulated = [
       "runtime/server/system.ts",
       "runtime/server/tracing.ts",
     ],
-    tests: ["test/system/"],
+    tests: ["test/suites/"],
   },
   {
     files: [
@@ -181,7 +181,7 @@ export const notSimulated = [
       "participant/resources/external/journal-tables.ts",
       "participant/resources/external/own-tables.ts",
     ],
-    tests: ["test/integration/databases/", "test/system/clients/databases.test.ts"],
+    tests: ["test/suites/databases/"],
   },
   {
     files: [
@@ -200,8 +200,8 @@ export const notSimulated = [
     ],
     tests: [
       "test/runtime/journal/shared/",
-      "test/integration/databases/shared-log.test.ts",
-      "test/system/replicas/",
+      "test/suites/databases/shared-log.test.ts",
+      "test/suites/replicas/",
       "test/lab/simulate/takeovers.test.ts",
     ],
   },
@@ -222,7 +222,7 @@ export const notSimulated = [
       "test/coordinator/console/",
       "test/runtime/server/operator/",
       "test/runtime/server/claims.test.ts",
-      "test/system/console/",
+      "test/suites/deployment/console/",
     ],
   },
   {
@@ -231,7 +231,7 @@ export const notSimulated = [
       "runtime/base/values/expected-settings.ts",
       "runtime/base/values/mysql-packets.ts",
     ],
-    tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/integration/databases/enlist/branch.test.ts"],
+    tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/suites/node/enlist/branch.test.ts"],
   },
   {
     files: [
@@ -242,9 +242,9 @@ export const notSimulated = [
       "runtime/base/values/call-header.ts",
       "runtime/base/values/program-json.ts",
     ],
-    tests: ["test/integration/databases/contract/", "test/integration/databases/enlist/"],
+    tests: ["test/contract/", "test/suites/node/enlist/"],
   },
-  { files: ["runtime/databases/sql/mysql-locks.ts"], tests: ["test/integration/databases/xa/prisma.test.ts"] },
+  { files: ["runtime/databases/sql/mysql-locks.ts"], tests: ["test/suites/node/prisma-mysql.test.ts"] },
   {
     files: [
       "runtime/base/values/call-answers.ts",
@@ -254,7 +254,7 @@ export const notSimulated = [
       "runtime/base/timers/pace.ts",
     ],
     tests: [
-      "test/integration/databases/enlist/calls.test.ts",
+      "test/suites/node/enlist/calls.test.ts",
       "test/integration/http/runs.test.ts",
       "test/runtime/base/proofs.test.ts",
       "test/node/client/",
@@ -279,8 +279,8 @@ export const notSimulated = [
       "test/participant/messaging/parking.test.ts",
       "test/lab/simulate/databases-messages.test.ts",
       "test/lab/testing/consume.test.ts",
-      "test/system/messaging/messages.test.ts",
-      "test/system/messaging/locks.test.ts",
+      "test/suites/sidecar/messaging/messages.test.ts",
+      "test/suites/sidecar/messaging/locks.test.ts",
     ],
   },
   {

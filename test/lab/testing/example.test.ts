@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { textOf } from "../../system/manual/page.ts";
-import * as manual from "../../support/manual.ts";
+import { textOf } from "../../support/manual/page.ts";
+import * as manual from "../../support/manual/sections.ts";
 
 const page = textOf(manual.simulatedCluster);
 const source = [...page.matchAll(/```ts\n(.*?)```/gsu)]

@@ -10,7 +10,7 @@ import { join } from "node:path";
 
 import { TESTED_VERSIONS } from "../../../node/enlist/packages/members.ts";
 
-const EITHER = ["enlist/packages", "enlist/libraries", "xa/prisma"];
+const EITHER = ["enlist/packages", "enlist/libraries", "prisma-mysql"];
 /** The file mysql.test.ts also expects behaviour that only recent versions of mysql2 have. */
 const TESTS = { oldest: EITHER, latest: [...EITHER, "enlist/mysql"] };
 const root = join(import.meta.dirname, "..", "..", "..");
@@ -33,7 +33,7 @@ try {
   // The other packages stay pinned, whichever peers they ask for.
   const env = { ...process.env, npm_config_legacy_peer_deps: "true", ORM_PACKAGES: folder, TIER: "ci" };
   execFileSync("npm", ["install", "--package-lock-only", "--ignore-scripts", "--no-audit"], { cwd: folder, env });
-  const files = TESTS[which].map((name) => `test/integration/databases/${name}.test.ts`);
+  const files = TESTS[which].map((name) => `test/suites/node/${name}.test.ts`);
   const vitest = join(root, "node_modules", "vitest", "vitest.mjs");
   const { status } = spawnSync(process.execPath, [vitest, "run", "--maxWorkers=1", ...files], {
     cwd: root,

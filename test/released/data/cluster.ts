@@ -4,7 +4,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { ParticipantStub } from "../../../runtime/net/grpc/index.ts";
-import { eventually, Server } from "../../system/processes.ts";
+import { eventually, Server } from "../../support/processes/processes.ts";
 
 const WAIT_MS = 60_000;
 

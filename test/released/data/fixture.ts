@@ -5,7 +5,7 @@ import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { brotliCompressSync, brotliDecompressSync } from "node:zlib";
 import type { JournalOptions } from "../../../runtime/journal/index.ts";
-import type { BranchRequest } from "../../integration/databases/application.ts";
+import type { BranchRequest } from "../../support/databases/application.ts";
 import type { ServerKind } from "../../support/database-servers.ts";
 import type { ServerDump } from "./server-dump.ts";
 

@@ -24,7 +24,7 @@ const LONG_MS = 600_000;
 
 const release = await releaseOf("58022860");
 /** Its journals write unforced entries only with a forced one, so the kill surely loses them. */
-const withoutFlush = join(release.command, "../../test/system/recovery/without-flush.ts");
+const withoutFlush = join(release.command, "../../test/suites/recovery/without-flush.ts");
 const directory = mkdtempSync(join(tmpdir(), "nemcon-fixture-"));
 const servers = new Map<ServerKind, DatabaseServer>();
 const databases: Record<string, string | null> = { early: null, never: null };

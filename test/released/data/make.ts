@@ -17,7 +17,7 @@ import Database from "better-sqlite3";
 import { Client as PgClient } from "pg";
 import type { Client, Outcome } from "../../../node/client/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
-import { Application } from "../../integration/databases/application.ts";
+import { Application } from "../../support/databases/application.ts";
 import { serverKinds, startServer, type DatabaseServer, type ServerKind } from "../../support/database-servers.ts";
 import { ReleaseCluster } from "./cluster.ts";
 import { fixturesFolder, packFixture, type FixtureTransaction } from "./fixture.ts";

@@ -6,7 +6,7 @@
 import { writeFileSync } from "node:fs";
 import { connect } from "../../../node/client/index.ts";
 import type { DatabaseServer } from "../../support/database-servers.ts";
-import type { replicas } from "../../system/replicas/replicas.ts";
+import type { replicas } from "../../support/replicas/replicas.ts";
 import { POSTGRES_TABLES } from "./server-dump.ts";
 
 export interface SharedFixture {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect, type Client } from "../../../node/client/index.ts";
-import { Application } from "../../integration/databases/application.ts";
+import { Application } from "../../support/databases/application.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { ReleaseCluster } from "../data/cluster.ts";
 import { fixtureNames, unpackFixture, type Fixture, type FixtureTransaction } from "../data/fixture.ts";

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../node/client/index.ts";
 import { isMissing, startServer } from "../../support/database-servers.ts";
 import { makeSharedFixture, REQUEST, startOver, type SharedFixture } from "../data/shared-log.ts";
-import { replicas } from "../../system/replicas/replicas.ts";
+import { replicas } from "../../support/replicas/replicas.ts";
 
 const files = globSync(join(import.meta.dirname, "../data/shared-logs/*.json"));
 

@@ -9,7 +9,7 @@
  */
 
 import { expect, test } from "vitest";
-import { byTier, firstSeed, LONG_TEST_MS } from "../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 import { runOverSchemas } from "./run.ts";
 
 const runs = Number(process.env["NEMCON_SCHEMAS_RUNS"] ?? byTier({ quick: 4, ci: 50, soak: 1_000 }));
@@ -48,19 +48,15 @@ const COVERED_WITH_PARTS = [
 test.each([
   ["branches", runs, COVERED],
   ["branches and parts", Math.ceil(runs / 2), COVERED_WITH_PARTS],
-])(
-  "among %s, no transaction sees or commits anything of one that aborts",
-  { timeout: LONG_TEST_MS },
-  async (kinds, count, covered) => {
-    const events: string[] = [];
-    for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
-      const outcome = await runOverSchemas(seed, kinds.includes("parts"));
-      const again = `Run it again: SEED=${seed} NEMCON_SCHEMAS_RUNS=1 npx vitest run test/lab/simulate/schemas`;
-      expect(outcome.broken?.rule ?? null, `${outcome.broken?.story}\n${again}\n`).toBeNull();
-      events.push(...outcome.events);
-    }
-    expect((runs >= 50 ? covered : ["committed"]).filter((event) => !events.includes(event))).toEqual([]);
-    const times = (wanted: string): number => events.filter((event) => event === wanted).length;
-    expect(times("part not put back")).toBeLessThanOrEqual(2 + times("part after a call") / 20);
-  },
-);
+])("among %s, no transaction sees or commits anything of one that aborts", async (kinds, count, covered) => {
+  const events: string[] = [];
+  for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
+    const outcome = await runOverSchemas(seed, kinds.includes("parts"));
+    const again = `Run it again: SEED=${seed} NEMCON_SCHEMAS_RUNS=1 npx vitest run test/lab/simulate/schemas`;
+    expect(outcome.broken?.rule ?? null, `${outcome.broken?.story}\n${again}\n`).toBeNull();
+    events.push(...outcome.events);
+  }
+  expect((runs >= 50 ? covered : ["committed"]).filter((event) => !events.includes(event))).toEqual([]);
+  const times = (wanted: string): number => events.filter((event) => event === wanted).length;
+  expect(times("part not put back")).toBeLessThanOrEqual(2 + times("part after a call") / 20);
+});

@@ -381,7 +381,7 @@ test("rows whose ids are one and the same as a number are two, also where one tu
   ]);
 });
 
-test("a statement that changes more than two million rows is refused", { timeout: 600_000 }, () => {
+test("a statement that changes more than two million rows is refused", () => {
   const many = "WITH n AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT 2000001) INSERT INTO t SELECT 1 FROM n";
   expect(voteOf(open("CREATE TABLE t (n)").prepare(id(1), sql(many)))).toBe("LIMIT_EXCEEDED");
 });

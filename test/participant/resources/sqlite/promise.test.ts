@@ -10,7 +10,7 @@ import { unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.t
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "./bench.ts";
 import { Dice, randomShape, randomStatement, type Shape } from "./generate.ts";
 import { isSchema, show } from "./plain.ts";
-import { byTier, firstSeed, LONG_TEST_MS } from "../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_PROMISE_RUNS"] ?? byTier({ quick: 10, ci: 10, soak: 200 }));
 const first = Number(process.env["NEMCON_PROMISE_SEED"] ?? firstSeed);
@@ -125,7 +125,7 @@ function expectRows(bench: Bench, redo: Uint8Array): void {
   }
 }
 
-test.each([true, false])("a yes can always be kept; nobody else writes: %s", { timeout: LONG_TEST_MS }, (isAlone) => {
+test.each([true, false])("a yes can always be kept; nobody else writes: %s", (isAlone) => {
   const counts: Counts = { committed: 0, together: 0, written: 0, refused: 0 };
   const start = isAlone ? first : first + runs;
   for (let seed = start; seed < start + runs; seed += 1) {

@@ -11,7 +11,7 @@ import { Bench, describeAnswer, id, resultsOf, sql, voteOf, type Ways } from "./
 import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "./generate.ts";
 import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, openWatched, show, showResult } from "./plain.ts";
-import { byTier, firstSeed, LONG_TEST_MS } from "../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 8, ci: 10, soak: 50 }));
 const first = Number(process.env["NEMCON_SERIAL_SEED"] ?? firstSeed);
@@ -224,36 +224,32 @@ test.each([
   ["plain", "cheapest"],
   ["plain", "alone"],
   ["random", "alone"],
-] as const)(
-  "branches are as if they had run one after the other: %s schemas, %s way",
-  { timeout: LONG_TEST_MS },
-  (kind, ways) => {
-    const counts: Counts = { committed: 0, conflicts: 0, readonly: 0, usable: 0 };
-    for (let seed = first; seed < first + runs; seed += 1) {
-      const dice = new Dice(seed);
-      const plain = kind === "plain" ? plainShape(dice, true) : null;
-      const shape = plain?.shape ?? randomShape(dice, true);
-      const model = modelOf(shape);
-      if (model === null) continue;
-      const history = new History(
-        dice,
-        shape,
-        () => (plain === null ? randomStatement(dice, shape) : plainStatement(dice, plain)),
-        model,
-        counts,
-        ways,
-      );
-      try {
-        for (let step = 0; step < 60 && history.isComparable; step += 1) history.step();
-      } catch (error) {
-        throw new Error(`seed ${seed}\n${history.story}`, { cause: error });
-      } finally {
-        history.close();
-      }
+] as const)("branches are as if they had run one after the other: %s schemas, %s way", (kind, ways) => {
+  const counts: Counts = { committed: 0, conflicts: 0, readonly: 0, usable: 0 };
+  for (let seed = first; seed < first + runs; seed += 1) {
+    const dice = new Dice(seed);
+    const plain = kind === "plain" ? plainShape(dice, true) : null;
+    const shape = plain?.shape ?? randomShape(dice, true);
+    const model = modelOf(shape);
+    if (model === null) continue;
+    const history = new History(
+      dice,
+      shape,
+      () => (plain === null ? randomStatement(dice, shape) : plainStatement(dice, plain)),
+      model,
+      counts,
+      ways,
+    );
+    try {
+      for (let step = 0; step < 60 && history.isComparable; step += 1) history.step();
+    } catch (error) {
+      throw new Error(`seed ${seed}\n${history.story}`, { cause: error });
+    } finally {
+      history.close();
     }
-    if (runs >= 25) {
-      const { committed, conflicts, readonly, usable } = counts;
-      expect(Math.min(committed, conflicts, readonly, usable), JSON.stringify(counts)).toBeGreaterThan(runs / 5);
-    }
-  },
-);
+  }
+  if (runs >= 25) {
+    const { committed, conflicts, readonly, usable } = counts;
+    expect(Math.min(committed, conflicts, readonly, usable), JSON.stringify(counts)).toBeGreaterThan(runs / 5);
+  }
+});

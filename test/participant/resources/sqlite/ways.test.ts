@@ -11,7 +11,7 @@ import { Bench, describeAnswer, id, sql, voteOf } from "./bench.ts";
 import { Dice, randomShape, type RandomStatement, randomStatement, type Shape } from "./generate.ts";
 import { plainShape, plainStatement } from "./generate-points.ts";
 import { contents, isSchema, show } from "./plain.ts";
-import { byTier, firstSeed, LONG_TEST_MS } from "../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? byTier({ quick: 5, ci: 6, soak: 50 }));
 const first = Number(process.env["NEMCON_WAYS_SEED"] ?? firstSeed);
@@ -166,7 +166,7 @@ class Histories {
 test.each([
   ["random schemas", 0],
   ["plain schemas and statements on one row", 0.1],
-] as const)("every way gives the same: %s", { timeout: LONG_TEST_MS }, (what, least) => {
+] as const)("every way gives the same: %s", (what, least) => {
   const counts: Counts = { planned: 0, all: 0 };
   for (let seed = first; seed < first + runs; seed += 1) {
     const dice = new Dice(seed);

@@ -5,8 +5,8 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { isAlive } from "../../../system/dev.ts";
-import { eventually } from "../../../system/processes.ts";
+import { isAlive } from "../../../support/processes/dev.ts";
+import { eventually } from "../../../support/processes/processes.ts";
 
 const source = fileURLToPath(new URL("../../../../runtime/host/process/child.ts", import.meta.url));
 

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import type * as proto from "../../../../proto/gen/index.ts";
 import { checkHello, type PeerIdentity } from "../../../../runtime/net/link/index.ts";
 import { backoffMs, defaultBackoff } from "../../../../runtime/base/timers/index.ts";
-import { Stranger } from "../../../system/stranger.ts";
+import { Stranger } from "../../../support/processes/stranger.ts";
 import { TestNode } from "./node.ts";
 
 const self: PeerIdentity = {

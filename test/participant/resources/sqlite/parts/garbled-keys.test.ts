@@ -1,4 +1,4 @@
-/** The keys that an older SQLite lists for a text of digits. test/system/sqlite/parts-drawn.test.ts runs such an SQLite. */
+/** The keys that an older SQLite lists for a text of digits. test/suites/servers/sqlite/parts-drawn.test.ts runs such an SQLite. */
 
 import { expect, test } from "vitest";
 import { application } from "./application.ts";

@@ -6,7 +6,7 @@
 import SqliteDatabase from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import type { SqlValue } from "../../../../../runtime/base/values/index.ts";
-import { byTier, firstSeed, LONG_TEST_MS } from "../../../../support/counts.ts";
+import { byTier, firstSeed } from "../../../../support/counts.ts";
 import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../bench.ts";
 import { Dice, type RandomStatement } from "../generate.ts";
 import { showResult } from "../plain.ts";
@@ -213,29 +213,25 @@ function stateOf(db: SqliteDatabase.Database): string {
   return ["p", "c"].map((table) => db.prepare(rowsOf(table)).pluck().all().join()).join("\n");
 }
 
-test(
-  "branches that are open at once give the same answers and rows in any serial order",
-  { timeout: LONG_TEST_MS },
-  () => {
-    let overlaps = 0;
-    for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
-      const history = new History(seed);
-      try {
-        for (let duel = 0; duel < DUELS; duel += 1) history.duel();
-        for (let step = 0; step < STEPS; step += 1) history.step();
-        history.duel(TRIGGER_TRAP);
-        overlaps += history.overlaps;
-      } catch (error) {
-        throw new Error([...history.lines.slice(0, 2), "…", ...history.lines.slice(2).slice(-25)].join("\n"), {
-          cause: error,
-        });
-      } finally {
-        history.close();
-      }
+test("branches that are open at once give the same answers and rows in any serial order", () => {
+  let overlaps = 0;
+  for (let seed = firstSeed; seed < firstSeed + seeds; seed += 1) {
+    const history = new History(seed);
+    try {
+      for (let duel = 0; duel < DUELS; duel += 1) history.duel();
+      for (let step = 0; step < STEPS; step += 1) history.step();
+      history.duel(TRIGGER_TRAP);
+      overlaps += history.overlaps;
+    } catch (error) {
+      throw new Error([...history.lines.slice(0, 2), "…", ...history.lines.slice(2).slice(-25)].join("\n"), {
+        cause: error,
+      });
+    } finally {
+      history.close();
     }
-    expect(overlaps).toBeGreaterThan((seeds * DUELS * PROBES) / 4);
-  },
-);
+  }
+  expect(overlaps).toBeGreaterThan((seeds * DUELS * PROBES) / 4);
+});
 
 test("a rare search keeps away the write that would change its answer", () => {
   const history = new History(firstSeed, RARE_SCHEMA);

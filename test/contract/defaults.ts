@@ -1,0 +1,136 @@
+/** What a package tells the sender of a ticket, and what it refuses with no option set. */
+
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { freePorts } from "../../runtime/host/process/ports.ts";
+import { startPuppet, type Puppet } from "./puppet.ts";
+import { sharedCoordinator, sharedServer } from "../support/enlist/servers.ts";
+import type { CommandLine } from "../support/orms.ts";
+import { shared } from "../support/shared.ts";
+import { isMissing } from "../support/database-servers.ts";
+import { eventually } from "../support/processes/processes.ts";
+
+const WRITE = "INSERT INTO orders VALUES (1)";
+const CONFLICT = "DO $$ BEGIN RAISE serialization_failure; END $$";
+const FAILED = { data: null, errors: [{ message: "Sold out." }] };
+
+/** @returns the stack's application with no option set, and one that accepts its one snapshot */
+type StartBoth = (database: string, sidecar: string, folder: string) => Promise<[Puppet, Puppet]>;
+
+/** For a program of test/support/stacks/, which takes its settings from variables. */
+export function bothOf(build: (folder: string) => Promise<CommandLine>): StartBoth {
+  return async (database, sidecar, folder) => {
+    const program = await build(folder);
+    const [first, second] = await freePorts(2);
+    const start = (port: unknown, env = {}) =>
+      startPuppet([...program, database, String(port)], folder, { NEMCON_URL: sidecar, ...env });
+    return Promise.all([start(first), start(second, { NEMCON_ONESNAPSHOT: "true" })]);
+  };
+}
+
+export function describeDefaults(stack: "rails" | "laravel" | "spring" | "go", startBoth: StartBoth): void {
+  describe.skipIf(isMissing("postgres"))(`${stack} with no option set`, () => {
+    const [server, coordinator] = [sharedServer("postgres"), sharedCoordinator()];
+    const elsewhere = shared("defaults-elsewhere", async () => {
+      const listener = createServer((_, response) => response.end("{}"));
+      await once(listener.listen(0, "127.0.0.1"), "listening");
+      const { port } = listener.address() as AddressInfo;
+      return { port, origin: `http://127.0.0.1:${port}`, close: () => void listener.close() };
+    });
+
+    const participant = `defaults${stack}`;
+    const site = shared(participant, async () => {
+      const level = `ALTER DATABASE ${participant} SET default_transaction_isolation = 'repeatable read'`;
+      await server().create(participant, "CREATE TABLE orders (n int)", "CREATE TABLE items (n int)", level);
+      const [database, folder] = [server().urlOf(participant), mkdtempSync(join(tmpdir(), "nemcon-defaults-"))];
+      const served = await coordinator().serve(participant, { database });
+      const [plain, accepting] = await startBoth(database, served.url, folder);
+      const close = async () => {
+        await Promise.all([plain.close(), accepting.close(), served.close()]);
+        rmSync(folder, { recursive: true });
+      };
+      return { ...served, plain, accepting, close };
+    });
+
+    /** @returns the response's status, and nemcon's headers */
+    async function joined(steps: readonly string[], more = {}, application = site().plain, path = "/orders") {
+      const tx = await site().client.begin({ timeoutMs: 200_000 });
+      const response = await tx.on(participant).invite((ticket) => {
+        const headers = { "Content-Type": "application/json", "Nemcon-Ticket": ticket, ...more };
+        return fetch(application.origin + path, {
+          method: "POST",
+          headers,
+          body: JSON.stringify({ steps }),
+          redirect: "manual",
+        });
+      });
+      await response.arrayBuffer();
+      await tx.abort();
+      await eventually("the abort is applied", async () => site().isIdle());
+      const header = (name: string) => response.headers.get(`nemcon-${name}`);
+      return {
+        status: response.status,
+        failure: header("failure"),
+        rollback: header("rollback"),
+        once: header("once"),
+      };
+    }
+
+    test("a probe is answered before routing, CSRF protection or a login refuses it", async () => {
+      for (const path of ["/orders/shop", "/private", "/no/such/route"]) {
+        const response = await fetch(site().plain.origin + path, {
+          method: "HEAD",
+          headers: { "Nemcon-Ticket": "probe" },
+        });
+        expect(response.headers.get("nemcon-failure"), path).toMatch(/^TICKET_REFUSED/);
+      }
+    });
+
+    // Laravel throws an exception there, and Go has no framework.
+    test.runIf(stack === "rails" || stack === "spring")("a redirect to the login page is a failure", async () => {
+      expect(await joined([WRITE], {}, site().plain, "/private")).toMatchObject({
+        status: 302,
+        rollback: "after-call",
+      });
+    });
+
+    test("a POST to an address that is no call port forbids a rerun, also if the request then loses a conflict", async () => {
+      const { origin, port } = elsewhere();
+      const call = `CALL ${origin}/secret {}`;
+      const named = `POST ${origin}`;
+      expect(await joined([WRITE])).toMatchObject({ status: 200, once: null });
+      expect(await joined([call], { "Nemcon-Call-Ports": "1" })).toMatchObject({ status: 200, once: named });
+      expect(await joined([call, CONFLICT])).toMatchObject({
+        failure: expect.stringMatching(/^CONFLICT/),
+        once: named,
+      });
+      expect(await joined([call], { "Nemcon-Call-Ports": `1, ${port}` })).toMatchObject({ status: 200, once: null });
+      expect(await joined([`OUTSIDE ${call}`])).toMatchObject({ status: 200, once: null });
+    });
+
+    test("a GraphQL result with errors is reported as a failure", async () => {
+      const rollbackAfter = async (body: unknown) => (await joined([WRITE, `ANSWER ${JSON.stringify(body)}`])).rollback;
+      for (const body of [FAILED, [{ data: 1 }, FAILED]]) expect(await rollbackAfter(body)).toBe("after-call");
+      for (const body of [{ data: FAILED }, { errors: [] }, { errors: ["message"] }, "errors"])
+        expect(await rollbackAfter(body)).toBeNull();
+    });
+
+    test("at repeatable read, no read follows an earlier transaction's INSERT, unless one snapshot is accepted", async () => {
+      const [read, own] = ["SELECT count(*) FROM items", "SELECT count(*) FROM orders"];
+      for (const steps of [
+        [WRITE, read],
+        [WRITE, "BEGIN", read, "ROLLBACK"],
+      ]) {
+        expect((await joined(steps)).failure).toMatch(/an INSERT that may serve as a lock.*one.?snapshot/i);
+        expect((await joined(steps, {}, site().accepting)).status).toBe(200);
+      }
+      expect((await joined([read, WRITE, own])).status).toBe(200);
+      expect((await joined(["BEGIN", WRITE, read, "ROLLBACK"])).status).toBe(200);
+    });
+  });
+}

@@ -1,0 +1,341 @@
+/** What a call's status does, the probe, and what keeps work from running again (docs/use/aborts.md, docs/use/calls.md). */
+
+import { once } from "node:events";
+import { Agent, request as httpRequest, type IncomingMessage } from "node:http";
+import { describe, expect, test } from "vitest";
+import { enlist, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import { patchingHttp } from "../../../node/enlist/globals.ts";
+import { refuse, saying } from "../../../node/enlist/recording.ts";
+
+import { isMissing } from "../../../support/database-servers.ts";
+import { serveHttp } from "../../../support/http-server.ts";
+import { NEVER_MS } from "../../../support/processes/processes.ts";
+import { until } from "../../../support/databases/cluster.ts";
+import { sharedOrms } from "../../../support/enlist/servers.ts";
+import { sharedShops } from "../../../support/enlist/shop.ts";
+
+const CONFLICT = "DO $$ BEGIN RAISE SQLSTATE '40001'; END $$";
+type Post = (url: string, headers?: Record<string, string>) => Promise<unknown>;
+
+const post: Post = async (url, headers = {}) => (await fetch(url, { method: "POST", headers })).status;
+/** The probe must not wait for the agent's only socket. */
+const postByHttp: Post = async (url, headers = {}) => {
+  const request = httpRequest(url, { method: "POST", headers, agent: new Agent({ maxSockets: 1 }) }).end("body");
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  return response.resume().statusCode;
+};
+const POSTS = Object.entries({ fetch: post, "node:http": postByHttp });
+
+describe.skipIf(isMissing("postgres"))("safe calls", () => {
+  const shop = sharedShops()("safe");
+  const need = sharedOrms("typeorm");
+
+  function open() {
+    const own = shop();
+    const enlisted = (options: EnlistOptions = {}) => own.enlisted({ independentCalls: true, ...options });
+    const naming = (services: EnlistOptions["services"], more: EnlistOptions = {}) =>
+      patchingHttp(() => enlisted({ ...own.asCaller, services, ...more }));
+    /** The handler stores `name`, takes the step, and answers with the status in its path. */
+    const serving = (by: ReturnType<typeof enlisted>, name: string, step: () => unknown = () => undefined) =>
+      serveHttp((request, response) =>
+        by.service.middleware(request, response, async () => {
+          const status = await by
+            .put(name)
+            .then(step)
+            .then(
+              () => Number(request.url!.slice(1)),
+              () => 500,
+            );
+          response.writeHead(status).end();
+        }),
+      );
+    return { ...own, enlisted, naming, serving };
+  }
+
+  test.for(POSTS)("a refused write by %s marks the transaction, unless its status is accepted", async ([, send]) => {
+    const { enlisted, naming, serving, items } = open();
+    const url = await serving(enlisted(), "stock");
+    const { service, put } = naming({ [url]: "safe" });
+    const order = (headers = {}, last: () => unknown = String) =>
+      service.transact(() =>
+        send(`${url}/409`, headers)
+          .then((status) => put(`order ${String(status)}`))
+          .then(last),
+      );
+    await expect(order()).rejects.toThrow(`POST ${url}/409 answered 409, so the transaction rolls back`);
+    await expect(order({ "Nemcon-Accept": "404" })).rejects.toThrow("Nemcon-Accept: 409");
+    await expect(order({}, refuse)).rejects.toThrow(/^no$/);
+    await expect(order({ "Nemcon-Accept": "500" })).rejects.toThrow("from 400 to 499");
+    expect(await items()).toBe("");
+    expect([(await order({ "Nemcon-Accept": "404, 409" })).kind, await items()]).toEqual([
+      "committed",
+      "order 409,stock",
+    ]);
+    expect([(await service.transact(() => fetch(`${url}/404`))).kind, await items()]).toEqual(["committed", "stock"]);
+  });
+
+  test.for(["throws", "asks for a rollback"])("the abort names the refused call of work that %s", async (how) => {
+    const { enlisted, naming, serving, asCaller } = open();
+    const url = await serving(enlisted(), "stock");
+    const { service } = naming({ [url]: "safe" });
+    let id = "";
+    const order = service.transact(async (transaction) => {
+      id = transaction.id;
+      await post(`${url}/409`);
+      if (how === "throws") await refuse();
+      service.setRollbackOnly();
+    });
+    await expect(order).rejects.toThrow(how === "throws" ? /^no$/ : "marked its work");
+    expect((await asCaller.client.transaction(id)).detail).toContain(`Before that, POST ${url}/409 answered 409.`);
+  });
+
+  test.for<[inner: string, own: number, accept: string, answer: number, items: string]>([
+    ["POST 200", 200, "", 200, "bank,stock"],
+    ["POST 409", 200, "", 500, ""],
+    ["POST 409", 409, "409", 409, ""],
+    ["POST 200", 402, "", 402, ""],
+    ["POST 200", 402, "402", 402, "bank,stock"],
+    ["GET 404", 200, "", 200, "bank,stock"],
+  ])(
+    "a service in the middle whose call is %s, and which answers %i (accepted: %j)",
+    async ([inner, own, accept, ...wanted]) => {
+      const { enlisted, naming, serving, calling, items } = open();
+      const [method = "", status] = inner.split(" ");
+      const bank = await serving(enlisted(), "bank");
+      const stock = await serving(naming({ [bank]: "safe" }), "stock", () => fetch(`${bank}/${status}`, { method }));
+      const call = (ticket: string) => post(`${stock}/${own}`, { "Nemcon-Ticket": ticket, "Nemcon-Accept": accept });
+      const [, answer] = await calling("commit", call);
+      expect([answer, await items()]).toEqual(wanted);
+    },
+  );
+
+  test.for<[inner: string, own: number, answer: number, items: string]>([
+    ["POST 200", 402, 402, ""],
+    ["POST 409", 201, 500, ""],
+    ["POST 409", 409, 409, ""],
+    ["GET 200", 401, 401, "bank,login"],
+  ])("a keyed request whose call is %s, and which answers %i", async ([inner, own, ...wanted]) => {
+    const { enlisted, naming, serving, items } = open();
+    const [method = "", status] = inner.split(" ");
+    const bank = await serving(enlisted(), "bank");
+    const front = naming({ [bank]: "safe" }, { idempotency: { user: () => "ann" } });
+    const url = await serving(front, "login", () => fetch(`${bank}/${status}`, { method }));
+    // A client's Nemcon-Accept counts only beside a ticket.
+    const headers = { "Idempotency-Key": crypto.randomUUID(), "Nemcon-Accept": "402" };
+    expect([await post(`${url}/${own}`, headers), await items()]).toEqual(wanted);
+  });
+
+  test.for(POSTS)("a service that does not join gets no call by %s, unless its probe is off", async ([, send]) => {
+    const { naming } = open();
+    const seen: string[] = [];
+    const url = await serveHttp(({ method, headers }, response) => {
+      seen.push(`${method} ${headers.authorization} ${headers["content-length"] === "4"}`);
+      response.end();
+    });
+    const order = (service: string | { participant: string; probe: boolean }) =>
+      naming({ [url]: service }).service.transact(() => send(url, { authorization: "ann" }).catch(String));
+    expect([await order("safe"), seen.splice(0)]).toMatchObject([
+      { detail: saying("was not sent") },
+      ["HEAD ann false"],
+    ]);
+    expect([await order({ participant: "safe", probe: false }), seen]).toMatchObject([
+      { reason: "NOT_JOINED" },
+      [saying("POST")],
+    ]);
+  });
+
+  test("a proof serves further calls, until nobody has joined", async () => {
+    const { enlisted, naming, client } = open();
+    const [callee, seen] = [enlisted(), [] as unknown[]];
+    let joins = true;
+    const url = await serveHttp((request, response) => {
+      seen.push(request.method);
+      if (joins)
+        callee.service.middleware(request, response, () => callee.value("SELECT 1").then(() => response.end()));
+      else response.end();
+    });
+    const { service } = naming({ [url]: "safe" });
+    const kinds = [];
+    for (joins of [true, true, false, false]) kinds.push((await service.transact(() => post(url).catch(String))).kind);
+    kinds.push((await client.transact((tx) => tx.on("safe").fetch(url, { method: "POST" }))).kind);
+    expect(kinds).toEqual(["committed", "committed", "aborted", "aborted", "aborted"]);
+    // A slow run may have renewed the proof.
+    expect(seen.join()).toMatch(/^HEAD,POST,(HEAD,)?POST,(POST|HEAD),HEAD,HEAD$/);
+  });
+
+  test.for(POSTS)("a write by %s to another address keeps the work from running again", async ([, send]) => {
+    const { enlisted, asCaller } = open();
+    let [charges, runs] = [0, 0];
+    const provider = await serveHttp(({ method }, response) =>
+      response.end(String((charges += Number(method === "POST")))),
+    );
+    const { service, pool } = enlisted(asCaller);
+    const order = (call: () => unknown) => {
+      [charges, runs] = [0, 0];
+      return service.transact(async () => (await call(), (runs += 1) === 1 && pool.query(CONFLICT)));
+    };
+    const refused = await order(() => send(`${provider}/secret`));
+    expect([refused, charges]).toMatchObject([
+      { reason: "CONFLICT", retryable: false, detail: saying(`POST ${provider}.`) },
+      1,
+    ]);
+    expect([(await order(() => service.outside(() => send(provider)))).kind, charges]).toEqual(["committed", 2]);
+    expect([(await order(() => fetch(provider))).kind, runs]).toEqual(["committed", 2]);
+  });
+
+  test("a callee's write to another address keeps its callers from running again, also if it answers after the abort", async () => {
+    const { enlisted, naming, serving, client } = open();
+    let charges = 0;
+    const provider = await serveHttp((_, response) => response.end(String((charges += 1))));
+    const [callee, charged, aborted] = [enlisted(), Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const losing = await serving(callee, "lost", () => post(provider).then(() => callee.pool.query(CONFLICT)));
+    const slow = await serving(callee, "slow", () => post(provider).then(() => (charged.resolve(), aborted.promise)));
+    const middle = await serving(naming({ [losing]: "safe" }), "middle", () => post(`${losing}/200`));
+    const { service, pool } = naming({ [middle]: "safe", [slow]: "safe" });
+    const outcomes = [
+      await service.transact(() => post(`${middle}/200`)),
+      await client.transact((tx) => tx.on("safe").fetch(`${losing}/200`)),
+      await service.transact(async ({ id }) => {
+        void post(`${slow}/200`).catch(String);
+        await charged.promise;
+        void until("the abort", async () => (await client.transaction(id)).state === "aborted").then(aborted.resolve);
+        await pool.query(CONFLICT);
+      }),
+    ];
+    expect([outcomes, charges]).toMatchObject([outcomes.map(() => ({ reason: "CONFLICT", retryable: false })), 3]);
+  });
+
+  test("a charge keeps the work from running again in client.transact, with forwarded headers, and beside a failure", async () => {
+    const { enlisted, naming, serving, client } = open();
+    let charges = 0;
+    const provider = await serveHttp((_, response) => response.end(String((charges += 1))));
+    const [callee, charged, aborted] = [enlisted(), Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const forwarding = await serveHttp((request, response) =>
+      callee.service.middleware(request, response, async () => {
+        await post(provider, { "Nemcon-Ticket": String(request.headers["nemcon-ticket"]) });
+        await callee.pool.query(CONFLICT).catch(() => response.end());
+      }),
+    );
+    const slow = await serving(callee, "slow", () => post(provider).then(() => (charged.resolve(), aborted.promise)));
+    const own = naming({ [slow]: "safe" });
+    const middle = await serving(own, "middle", async () => {
+      const id = own.service.transactionId()!;
+      void post(`${slow}/200`).catch(String);
+      await charged.promise;
+      void until("the abort", async () => (await client.transaction(id)).state === "aborted").then(aborted.resolve);
+      await own.pool.query(CONFLICT);
+    });
+    const losing = await serving(callee, "lost", () => callee.pool.query(CONFLICT));
+    const { service } = naming({ [forwarding]: "safe", [middle]: "safe" });
+    const outcomes = [
+      await service.transact(() => post(forwarding)),
+      await service.transact(() => post(`${middle}/200`)),
+      await client.transact((tx) => post(provider).then(() => tx.on("safe").fetch(`${losing}/200`))),
+    ];
+    expect([outcomes, charges]).toMatchObject([outcomes.map(() => ({ reason: "CONFLICT", retryable: false })), 3]);
+  });
+
+  test("a service that forwards its headers does not accept what only its caller has accepted", async () => {
+    const { enlisted, naming, serving, items } = open();
+    const bank = await serving(enlisted(), "bank");
+    const { service: middle } = naming({ [bank]: "safe" });
+    const stock = await serveHttp((request, response) =>
+      middle.middleware(request, response, () =>
+        post(`${bank}/409`, { "Nemcon-Accept": request.headers["nemcon-accept"]?.toString() ?? "" }).then(() =>
+          response.end(),
+        ),
+      ),
+    );
+    const outcome = await naming({ [stock]: "safe" }).service.transact(() => post(stock, { "Nemcon-Accept": "409" }));
+    expect([outcome.kind, await items()]).toEqual(["aborted", ""]);
+  });
+
+  test("a read is repeated within its run after the body of a gateway's 401 has asked for a new token", async () => {
+    const { enlisted, naming } = open();
+    const callee = enlisted();
+    let valid = 1;
+    const tokens = await serveHttp((_, response) => response.end(String(valid)));
+    const url = await serveHttp((request, response) =>
+      request.headers.authorization === String(valid)
+        ? callee.service.middleware(request, response, () => callee.value("SELECT 1").then(() => response.end("read")))
+        : response.writeHead(401).end("expired"),
+    );
+    const read = async (authorization = "0"): Promise<string> => {
+      const text = await (await fetch(url, { headers: { authorization } })).text();
+      return text === "expired" ? read(await (await fetch(tokens, { method: "POST" })).text()) : text;
+    };
+    const { service } = naming({ [url]: "safe" });
+    // The first 401 answers the probe, and the second one the call itself.
+    for (valid of [1, 2])
+      expect(await service.transact(() => read(), { attempts: 1 })).toMatchObject({ value: "read" });
+  });
+
+  test("a call of node:http that is cancelled during its probe ends at once", async () => {
+    const { naming } = open();
+    const stop = new AbortController();
+    const url = await serveHttp(() => stop.abort());
+    const call = () => once(httpRequest(url, { signal: stop.signal }).end(), "response").catch(String);
+    const outcome = await naming({ [url]: "safe" }).service.transact(call, { timeoutMs: NEVER_MS });
+    expect(outcome).toMatchObject({ reason: "NOT_JOINED", detail: saying("gave no answer") });
+  });
+
+  test("a keyed request that has charged gets no 503, after which its client would retry", async () => {
+    const { enlisted, serving, asCaller } = open();
+    const provider = await serveHttp((_, response) => response.end());
+    const front = enlisted({ ...asCaller, idempotency: { user: () => "ann" } });
+    const url = await serving(front, "order", () => post(provider).then(() => front.pool.query(CONFLICT)));
+    expect(await post(`${url}/200`, { "Idempotency-Key": crypto.randomUUID() })).toBe(500);
+  });
+
+  test("an entity of TypeORM that is older than the run keeps the work from running again", async () => {
+    const { url, asCaller, sql, items } = open();
+    const { DataSource, EntitySchema } = need("typeorm");
+    const columns = { id: { type: "text", primary: true }, n: { type: "int" } };
+    const source = await new DataSource({
+      type: "postgres",
+      url,
+      entities: [new EntitySchema({ name: "item", columns })],
+    }).initialize();
+    const service = enlist(source, asCaller);
+    const repository = source.getRepository("item");
+    await sql("INSERT INTO item VALUES ('a', 100)");
+    const debit = (load: () => Promise<{ n: number }>) => {
+      let runs = 0;
+      return service.transact(async () => {
+        const item = await load();
+        item.n -= 10;
+        await repository.save(item);
+        if ((runs += 1) === 1) await source.query(CONFLICT);
+      });
+    };
+    const older = await repository.findOneBy({ id: "a" });
+    expect(await debit(async () => older)).toMatchObject({
+      retryable: false,
+      detail: saying("item that was loaded before"),
+    });
+    expect((await debit(() => repository.findOneBy({ id: "a" }))).kind).toBe("committed");
+    await source.destroy();
+    expect(await items()).toBe("a=90");
+  });
+
+  test("an Idempotency-Key on a call is refused unless the transaction has a key", async () => {
+    const { enlisted, naming, serving, asCaller, items } = open();
+    const url = await serving(enlisted({ ...asCaller, idempotency: { user: () => "orders" } }), "stock");
+    const { service } = naming({ [url]: "safe" });
+    const reserve = () => post(`${url}/200`, { "Idempotency-Key": "job-1" });
+    expect([await service.transact(reserve), await items()]).toMatchObject([{ detail: saying("Give the key to") }, ""]);
+    const key = crypto.randomUUID();
+    for (const _ of [1, 2]) expect((await service.transact(reserve, { key })).kind).toBe("committed");
+    expect(await items()).toBe("stock");
+  });
+
+  test("a key that can't keep its promise is refused before the work runs", async () => {
+    const { enlisted, asCaller, client } = open();
+    const { service } = enlisted(asCaller);
+    await expect(client.transact(refuse, { key: "event-1" })).rejects.toThrow("needs keyAt");
+    for (const key of ["event:undefined", "event:null", "undefined:created", "event:[object Object]"])
+      await expect(service.transact(refuse, { key })).rejects.toThrow("in place of an id");
+    await expect(service.transact(refuse, { key: undefined as never })).rejects.toThrow("key is undefined");
+    await expect(service.transact(refuse, { idempotencyKey: "a" } as never)).rejects.toThrow("Did you mean key?");
+  });
+});

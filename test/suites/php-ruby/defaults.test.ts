@@ -1,0 +1,13 @@
+import { describeDefaults } from "../../contract/defaults.ts";
+import { FRAMEWORKS, startApplication } from "../../support/frameworks/launch.ts";
+
+const ONE_SNAPSHOT = {
+  rails: { "config/initializers/nemcon.rb": "Rails.configuration.nemcon.one_snapshot = true" },
+  laravel: { "config/nemcon.php": "<?php return ['one_snapshot' => true];" },
+};
+
+for (const framework of FRAMEWORKS)
+  describeDefaults(framework, (database, sidecar) => {
+    const start = (files = {}) => startApplication(framework, database, sidecar, { files });
+    return Promise.all([start(), start(ONE_SNAPSHOT[framework])]);
+  });

@@ -1,0 +1,27 @@
+/** Builds Go programs on the module in go/, such as the service of the proxy's tests. */
+
+import { cpSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { version } from "../../../../runtime/host/process/index.ts";
+import { runIn, type CommandLine } from "../../orms.ts";
+
+const root = fileURLToPath(new URL("../../../../", import.meta.url));
+
+/** Builds the folder's Go files, which may import the module, GORM, sqlx and the drivers. @returns the program */
+export async function buildWithModule(folder: string): Promise<CommandLine> {
+  for (const file of ["go.mod", "go.sum"]) cpSync(join(root, "test/node/enlist/packages", file), join(folder, file));
+  const edits = ["", "/nemcongrpc"].flatMap((path) => [
+    `-require=nemcon.invalid/nemcon${path}@v${version()}`,
+    `-replace=nemcon.invalid/nemcon${path}=${join(root, "go", path)}`,
+  ]);
+  await runIn(folder, ["go", "mod", "edit", ...edits]);
+  await runIn(folder, ["go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", "service", "."]);
+  return [join(folder, "service")];
+}
+
+export function buildGo(folder: string): Promise<CommandLine> {
+  mkdirSync(folder, { recursive: true });
+  cpSync(new URL("steps.go", import.meta.url), join(folder, "steps.go"));
+  return buildWithModule(folder);
+}

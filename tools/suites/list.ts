@@ -1,0 +1,84 @@
+/**
+ * The suites: the tests that start many processes, or other languages' programs, each subject in a folder of
+ * `test/suites/`. Every other test outside `test/soak/` belongs to the core.
+ */
+
+/** What `.ci/install` installs beside the database servers and the small tools, which every part gets. */
+type Need =
+  | "chromium"
+  | "go"
+  | "helm"
+  | "java"
+  | "linters"
+  | "litestream"
+  | "newest"
+  | "node"
+  | "php"
+  | "prometheus"
+  | "python"
+  | "ruby"
+  | "shells";
+
+export interface Suite {
+  readonly name: string;
+  readonly needs: readonly Need[];
+  /** The code whose change makes `.ci/run` run the suite again. tools/suites/inputs.ts adds what its tests name. */
+  readonly about: readonly string[];
+}
+
+/** What each package speaks to: the runs, and the tickets with their SQL. */
+const JOINING = [
+  "runtime/api/runs",
+  "participant/resources/external/tickets.ts",
+  "participant/resources/sql-common/tickets.ts",
+  "participant/resources/postgres",
+  "participant/resources/mariadb",
+];
+/** The versions of the other languages' libraries and of the ORMs. */
+const LIBRARIES = "test/node/enlist/packages";
+const PACKAGES = ["go", "java", "php", "composer.json", "python", "ruby", "node/enlist"];
+const NODES = ["protocols", "coordinator", "participant", "acceptor", "runtime", "proto"];
+
+export const suites: readonly Suite[] = [
+  { name: "go", needs: ["go"], about: ["go", LIBRARIES, ...JOINING] },
+  { name: "java", needs: ["java"], about: ["java", LIBRARIES, ...JOINING] },
+  {
+    name: "node",
+    needs: ["node", "python"],
+    about: ["node", LIBRARIES, ...JOINING, "runtime/databases", "lab/testing"],
+  },
+  { name: "php-ruby", needs: ["php", "ruby", "newest"], about: ["php", "composer.json", "ruby", ...JOINING] },
+  { name: "python", needs: ["python"], about: ["python", LIBRARIES, ...JOINING] },
+  {
+    name: "stacks",
+    needs: ["go", "java", "node", "php", "python", "ruby", "chromium"],
+    about: [...PACKAGES, LIBRARIES, ...JOINING, "sidecar/proxy"],
+  },
+  { name: "databases", needs: [], about: ["participant", "runtime/databases", "runtime/journal"] },
+  { name: "sidecar", needs: ["php", "ruby"], about: ["sidecar", "node/client", "cli", ...NODES] },
+  { name: "protocols", needs: [], about: NODES },
+  { name: "recovery", needs: ["litestream"], about: ["cli", ...NODES] },
+  { name: "replicas", needs: [], about: ["cli", ...NODES] },
+  { name: "servers", needs: ["litestream"], about: ["node/client", "node/embedded", ...NODES] },
+  { name: "deployment", needs: ["chromium", "helm", "prometheus", "node"], about: ["deploy", "bin", "cli", ...NODES] },
+  { name: "lab", needs: ["chromium"], about: ["lab", "cli"] },
+  { name: "manual", needs: ["node", "shells"], about: ["examples", "cli", "node/client", "runtime/api"] },
+];
+
+const OTHER_NEEDS: Readonly<Record<string, readonly Need[]>> = {
+  checks: ["linters", "php", "python", "ruby"],
+  core: ["go", "java", "node", "php", "python", "ruby", "prometheus", "shells"],
+};
+
+export const folderOf = ({ name }: Suite): string => `test/suites/${name}`;
+
+export function suiteNamed(name: string): Suite {
+  const suite = suites.find((each) => each.name === name);
+  if (suite === undefined) throw new Error(`There is no suite ${name}.`);
+  return suite;
+}
+
+/** @param part `checks`, `core`, or a suite's name */
+export function needsOf(part: string): readonly Need[] {
+  return OTHER_NEEDS[part] ?? suiteNamed(part).needs;
+}
