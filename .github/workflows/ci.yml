@@ -18,8 +18,26 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The checks, the installs on a bare machine, and Vitest's shards of the test files.
-        part: [checks, installs, 1/6, 2/6, 3/6, 4/6, 5/6, 6/6]
+        # A job begins on a bare machine, which remembers no suite.
+        part:
+          - checks
+          - core
+          - installs
+          - suite go
+          - suite java
+          - suite node
+          - suite php-ruby
+          - suite python
+          - suite stacks
+          - suite databases
+          - suite sidecar
+          - suite protocols
+          - suite recovery
+          - suite replicas
+          - suite servers
+          - suite deployment
+          - suite lab
+          - suite manual
     runs-on: ubuntu-24.04
     # Debian 12, as root: .ci/run installs Debian's packages.
     container:
@@ -28,17 +46,17 @@ jobs:
       options: --init
     timeout-minutes: 40
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # Tests build released commits.
           fetch-depth: 0
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - uses: ./.github/languages
-      - run: bash .ci/run "$PART"
+      - run: bash .ci/run $PART
         env:
           PART: ${{ matrix.part }}
 

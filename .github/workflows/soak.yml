@@ -36,7 +36,7 @@ jobs:
           init-shell: none
       - uses: ./.github/languages
       - name: Install the servers and tools, and pass CI first
-        run: bash .ci/run
+        run: bash .ci/run all
       # A failure prints its seed and the command that repeats it.
       - run: npm run soak -- --minutes "$MINUTES"
         env:
