@@ -3,7 +3,7 @@
  * names its project, or files. Which of the core's files a run has is in tools/tiers.ts.
  */
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, parseCLI, type TestSpecification } from "vitest/node";
 import { QUICK_GO } from "./tools/quick-go.ts";
@@ -30,11 +30,15 @@ const mayRunSuites = named.length > 0 || options.project !== undefined;
 // Workers and the processes that they start would each strip the types of hundreds of modules, and compile them.
 process.env["NODE_COMPILE_CACHE"] ??= join(import.meta.dirname, "node_modules", ".cache", "compiled");
 
-/** Runs the files with real servers first. The others are many and short, so that no worker is idle at the end. */
-class ProcessesFirst extends BaseSequencer {
+/** Files that are short and run for long. Vitest would take them last, since it goes by size on a fresh clone. */
+const LONG =
+  /\/(integration|system)\/|contract|callers|kill|start-page|faults|package\.|production|transfers|orders|three-databases/;
+
+/** Runs long files first, so that no worker is idle at the end. */
+class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number =>
-      /\/test\/(system|contract|released\/system|integration)\//.test(moduleId) ? 0 : 1;
+      LONG.test(relative(import.meta.dirname, moduleId)) ? 0 : 1;
     return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b));
   }
 }
@@ -60,7 +64,7 @@ const native = {
 
 export default defineConfig({
   test: {
-    sequence: { sequencer: ProcessesFirst },
+    sequence: { sequencer: LongFirst },
     reporters: [
       "default",
       "./tools/failure-reporter.ts",

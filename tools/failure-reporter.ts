@@ -42,8 +42,11 @@ export default class FailureReporter implements Reporter {
   #print({ relativeModuleId: file }: TestModule, name: string, [error]: Readonly<Errors>): void {
     if (error === undefined) return;
     this.#failedFiles.add(file);
-    const text = stripVTControlCharacters([error.stack ?? error.message, error["diff"] ?? ""].join("\n"));
-    const lines = text.split("\n").filter((line) => line.trim() !== "" && !/^\s+at .*(node_modules|node:)/.test(line));
+    const diff = typeof error["diff"] === "string" ? error["diff"] : "";
+    const text = stripVTControlCharacters(`${error.stack ?? error.message}\n${diff}`);
+    const lines = text
+      .split("\n")
+      .filter((line) => line.trim() !== "" && !/^\s+at .*(node_modules|node:|<anonymous>\))/.test(line));
     const report = [`FAILED ${file} > ${name}`, ...lines.slice(0, MOST_LINES), `To repeat it: ${commandFor([file])}`];
     process.stdout.write(`${report.join("\n  ")}\n`);
   }

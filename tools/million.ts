@@ -13,7 +13,7 @@ if (!(Number(values.transactions) >= 24_000)) {
 }
 const { status } = spawnSync(
   process.execPath,
-  ["node_modules/vitest/vitest.mjs", "run", "test/suites/servers/load/million.test.ts"],
-  { stdio: "inherit", env: { ...process.env, TRANSACTIONS: values.transactions } },
+  ["node_modules/vitest/vitest.mjs", "run", "--testTimeout=0", "test/suites/servers/load/million.test.ts"],
+  { stdio: "inherit", env: { ...process.env, TIER: "soak", TRANSACTIONS: values.transactions } },
 );
 process.exit(status ?? 1);

@@ -37,6 +37,7 @@ jobs:
           - suite servers
           - suite deployment
           - suite lab
+          - suite bench
           - suite manual
     runs-on: ubuntu-24.04
     # Debian 12, as root: .ci/run installs Debian's packages.

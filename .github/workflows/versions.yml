@@ -27,6 +27,6 @@ jobs:
       - run: git config --global --add safe.directory '*'
       - run: apt-get update && apt-get install -y --no-install-recommends postgresql mariadb-server
       - run: node tools/ensure.cjs
-      - run: node test/node/enlist/versions.ts "$VERSIONS"
+      - run: node test/suites/node/versions.ts "$VERSIONS"
         env:
           VERSIONS: ${{ matrix.versions }}

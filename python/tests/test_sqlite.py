@@ -1,4 +1,4 @@
-"""Services on SQLite, as callee and as caller. The contract's cases run in test/suites/python/contract-sqlite.test.ts."""
+"""Services on SQLite, as callee and as caller. The contract runs in test/suites/python/contract-sqlite.test.ts."""
 
 import queue
 import sqlite3

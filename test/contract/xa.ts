@@ -3,7 +3,7 @@
 import { describe } from "vitest";
 import { inSoak } from "../support/counts.ts";
 import { isMissing } from "../support/database-servers.ts";
-import { firstCases, rules, type ContractCase, type Implementation } from "./cases.ts";
+import { rules, type ContractCase, type Implementation } from "./cases.ts";
 import { describeFailedXaEndings } from "./failed-endings.ts";
 import type { Puppet } from "./puppet.ts";
 import { testRaces } from "./races.ts";
@@ -50,13 +50,15 @@ export function describeXa(
     });
   });
 
-  // The participant writes the statements that begin and end a part, so one stack runs every case on this server too.
-  describe.skipIf(isMissing("newest-mysql"))(`${name} on the newest MySQL`, () => {
-    const stage = sharedStages("newest-mysql")(
-      name,
-      (url, caller, coordinatorUrl) => start(url, usualLevel, caller, coordinatorUrl),
-      { parts: "allowed", ...flags },
-    );
-    describeContract(stage, ["xa", stack], stack === "xa" ? rulesAt(usualLevel) : firstCases(1, rulesAt(usualLevel)));
-  });
+  // The participant writes the statements that begin and end a part, so outside the soak one stack stands for all.
+  const further = inSoak || stack === "xa" ? (["newest-mysql"] as const) : [];
+  for (const kind of further)
+    describe.skipIf(isMissing(kind))(`${name} on the newest MySQL`, () => {
+      const stage = sharedStages(kind)(
+        name,
+        (url, caller, coordinatorUrl) => start(url, usualLevel, caller, coordinatorUrl),
+        { parts: "allowed", ...flags },
+      );
+      describeContract(stage, ["xa", stack], rulesAt(usualLevel));
+    });
 }

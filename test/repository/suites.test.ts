@@ -46,12 +46,15 @@ test("GitHub's workflow has a job for each part", () => {
 test.for([
   ["go/run.go", "go"],
   ["java/pom.xml", "java"],
-  ["node/enlist/index.ts", "node"],
   ["php/composer.json", "php-ruby"],
   ["python/pyproject.toml", "python"],
   ["ruby/nemcon-rails.gemspec", "php-ruby"],
 ] as const)("a change of %s runs its suite, and that of all stacks, and no other", ([file, suite]) => {
   expect(dueAfter(file)).toEqual([suite, "stacks"]);
+});
+
+test("a change of Node's package also runs the tests of the packed package", () => {
+  expect(dueAfter("node/enlist/index.ts")).toEqual(["node", "stacks", "deployment"]);
 });
 
 test.for([

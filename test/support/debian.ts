@@ -1,8 +1,9 @@
-/** Programs that some tests need: from the PATH, or else from Debian's package, unpacked into node_modules/.cache. */
+/** Programs that some tests need: from the PATH, or else from Debian's package, unpacked beside the servers. */
 
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
+import { serversFolder } from "./conda.ts";
 import { inCi } from "./counts.ts";
 
 /**
@@ -10,14 +11,16 @@ import { inCi } from "./counts.ts";
  * @returns null: there is none, and a plain `npm test` goes on without it
  */
 export function debianProgram(name: string, file: string): string | null {
-  const cache = new URL(`../../node_modules/.cache/${name}`, import.meta.url).pathname;
+  const cache = join(serversFolder, `debian-${name}`);
   const unpacked = join(cache, file);
   const inPath = (process.env["PATH"] ?? "").split(":").map((folder) => join(folder, basename(file)));
   const found = [...inPath, unpacked].find((each) => existsSync(each));
   if (found !== undefined) return found;
   if (!inCi) return null;
-  mkdirSync(cache, { recursive: true });
-  const download = () => execFileSync("apt-get", ["download", name], { cwd: cache, stdio: "pipe" });
+  mkdirSync(serversFolder, { recursive: true });
+  // The folder appears whole, since other workers may do the same.
+  const own = mkdtempSync(`${cache}-`);
+  const download = () => execFileSync("apt-get", ["download", name], { cwd: own, stdio: "pipe" });
   try {
     download();
   } catch {
@@ -25,7 +28,13 @@ export function debianProgram(name: string, file: string): string | null {
     execFileSync("apt-get", ["update"], { stdio: "pipe" });
     download();
   }
-  const [archive = ""] = readdirSync(cache).filter((each) => each.endsWith(".deb"));
-  execFileSync("dpkg", ["-x", archive, "."], { cwd: cache });
+  const [archive = ""] = readdirSync(own).filter((each) => each.endsWith(".deb"));
+  execFileSync("dpkg", ["-x", archive, "."], { cwd: own });
+  try {
+    renameSync(own, cache);
+  } catch (error) {
+    rmSync(own, { recursive: true });
+    if (!existsSync(unpacked)) throw error;
+  }
   return unpacked;
 }

@@ -23,7 +23,7 @@ import { promisify } from "node:util";
 import { serversFolder } from "./conda.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
-/** test/node/enlist/versions.ts names a folder with other versions. */
+/** test/suites/node/versions.ts names a folder with other versions. */
 const packages = process.env["ORM_PACKAGES"] ?? join(root, "test", "node", "enlist", "packages");
 
 /** A program and its first arguments. */
@@ -128,7 +128,14 @@ export async function goOrms(folder: string): Promise<CommandLine> {
 
 /** @param stack a folder with another pom.xml @returns the class path of Spring Boot, Hibernate, MyBatis and pgJDBC */
 export async function javaLibraries(stack = ""): Promise<string> {
-  const install = ["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies"] as const;
+  const install = [
+    "env",
+    `MAVEN_OPTS=${QUICK_JAVA.join(" ")} ${process.env["MAVEN_OPTS"] ?? ""}`,
+    "mvn",
+    "--batch-mode",
+    "--quiet",
+    "dependency:copy-dependencies",
+  ] as const;
   return join(await installed("java", ["pom.xml"], install, join(packages, stack)), "target", "dependency", "*");
 }
 
@@ -136,11 +143,18 @@ export async function javaLibraries(stack = ""): Promise<string> {
 export async function javaStarter(): Promise<string> {
   const sources = join(root, "java", "src", "main");
   const files = readdirSync(sources, { recursive: true, encoding: "utf8" }).filter((file) => extname(file) !== "");
-  const compile = `javac ${QUICK_JAVAC} -proc:none -parameters -cp '${await javaLibraries()}' -d resources java/*/*/*.java`;
+  const compile = `javac ${QUICK_JAVAC.join(" ")} -proc:none -parameters -cp '${await javaLibraries()}' -d resources java/*/*/*.java`;
   return join(await installed("starter", files.toSorted(), ["sh", "-c", compile], sources), "resources");
 }
 
-const QUICK_JAVAC = "-J-XX:TieredStopAtLevel=1";
+/** These programs run for seconds. To verify the libraries' classes would take a fifth of a start. */
+const QUICK_JAVA = [
+  "-XX:TieredStopAtLevel=1",
+  "-XX:+UseSerialGC",
+  "-XX:+UnlockDiagnosticVMOptions",
+  "-XX:-BytecodeVerificationRemote",
+];
+const QUICK_JAVAC = QUICK_JAVA.map((option) => `-J${option}`);
 
 /** Compiles Java files of the folder with Spring and its libraries. @returns what runs one of their classes */
 export async function javaOrms(
@@ -150,6 +164,6 @@ export async function javaOrms(
   stack = "",
 ): Promise<CommandLine> {
   const path = [folder, await javaLibraries(stack), ...(hasStarter ? [await javaStarter()] : [])].join(delimiter);
-  await runIn(folder, ["javac", QUICK_JAVAC, "-proc:none", "-cp", path, ...files]);
-  return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path];
+  await runIn(folder, ["javac", ...QUICK_JAVAC, "-proc:none", "-cp", path, ...files]);
+  return ["java", ...QUICK_JAVA, "-cp", path];
 }

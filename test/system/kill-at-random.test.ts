@@ -15,7 +15,6 @@ import { byTier, inSoak } from "../support/counts.ts";
 const seed = Number(process.env["SEED"] ?? 1);
 const kills = Number(process.env["KILLS"] ?? byTier({ quick: 3, ci: 3, soak: 120 }));
 const CONCURRENCY = 16;
-const RUN_MS = 40_000;
 const COMMITTING = ["two banks", "three banks", "one phase", "read only", "interactive"];
 /** A kill early in a round can abort every transfer of a kind. Then up to so many more kills follow. */
 const SPARE_KILLS = 20;
@@ -29,34 +28,30 @@ let number = 1;
 const random = new SeededRandom(seed);
 afterEach(() => cluster.close());
 
-test.each(protocols)(
-  `%s: ${each} kills at random lose and invent nothing (SEED=${seed})`,
-  { timeout: RUN_MS * (each + SPARE_KILLS) },
-  async (protocol) => {
-    cluster = await Cluster.open({ banks: 3, trace: true, ...settingFor(protocol) });
-    await cluster.start();
-    const told = new Map<string, number>();
-    let done = 0;
-    const uncommitted = () => COMMITTING.filter((what) => !told.has(`${what}: OUTCOME_KIND_COMMITTED`));
-    while (done < each + (uncommitted().length > 0 ? SPARE_KILLS : 0)) {
-      const deaths = pick();
-      const count = deaths.victims.length * (deaths.twice ? 2 : 1);
-      const command = `${inSoak ? "TIER=soak " : ""}SEED=${seed} KILLS=${kills} npx vitest run test/system/kill-at-random.test.ts`;
-      for (const { what, told: outcome } of await replayable(cluster, command, () => round(deaths)))
-        told.set(`${what}: ${outcome}`, (told.get(`${what}: ${outcome}`) ?? 0) + 1);
-      done += count;
-    }
-    process.stdout.write(
-      `${done} kills at random under ${protocol} (SEED=${seed}): ${JSON.stringify(Object.fromEntries(told))}\n`,
-    );
-    expect(done).toBeGreaterThanOrEqual(each);
-    expect(uncommitted()).toEqual([]);
-    expect(told.get("refused by one: OUTCOME_KIND_COMMITTED")).toBeUndefined();
-    const { violations, inDoubt, transactions } = judgeTrace(tracesOf(cluster));
-    expect({ violations, inDoubt }).toEqual({ violations: [], inDoubt: [] });
-    expect(transactions).toBeGreaterThan(each);
-  },
-);
+test.each(protocols)(`%s: ${each} kills at random lose and invent nothing (SEED=${seed})`, async (protocol) => {
+  cluster = await Cluster.open({ banks: 3, trace: true, ...settingFor(protocol) });
+  await cluster.start();
+  const told = new Map<string, number>();
+  let done = 0;
+  const uncommitted = () => COMMITTING.filter((what) => !told.has(`${what}: OUTCOME_KIND_COMMITTED`));
+  while (done < each + (uncommitted().length > 0 ? SPARE_KILLS : 0)) {
+    const deaths = pick();
+    const count = deaths.victims.length * (deaths.twice ? 2 : 1);
+    const command = `${inSoak ? "TIER=soak " : ""}SEED=${seed} KILLS=${kills} npx vitest run test/system/kill-at-random.test.ts`;
+    for (const { what, told: outcome } of await replayable(cluster, command, () => round(deaths)))
+      told.set(`${what}: ${outcome}`, (told.get(`${what}: ${outcome}`) ?? 0) + 1);
+    done += count;
+  }
+  process.stdout.write(
+    `${done} kills at random under ${protocol} (SEED=${seed}): ${JSON.stringify(Object.fromEntries(told))}\n`,
+  );
+  expect(done).toBeGreaterThanOrEqual(each);
+  expect(uncommitted()).toEqual([]);
+  expect(told.get("refused by one: OUTCOME_KIND_COMMITTED")).toBeUndefined();
+  const { violations, inDoubt, transactions } = judgeTrace(tracesOf(cluster));
+  expect({ violations, inDoubt }).toEqual({ violations: [], inDoubt: [] });
+  expect(transactions).toBeGreaterThan(each);
+});
 
 interface Deaths {
   /** At once. */

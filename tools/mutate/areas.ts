@@ -18,13 +18,16 @@ export interface Area {
 
 const machines = ["test/runtime/engine", "test/coordinator/ids"];
 const databases = "test/suites/databases";
+const node = "test/suites/node";
+/** The helpers that keep servers hold classes of the code under test. */
+const helpers = ["test/support/databases", "test/support/enlist"];
 
 /** Long tests of other code, which no area runs: each mutant that survives would cost all their time. */
 export const tooLong = ["test/coordinator/ids/ids.test.ts", "test/coordinator/admission/admission.test.ts"];
 
 const unit = (...names: string[]): string[] => names.map((name) => `test/node/enlist/${name}.test.ts`);
-const served = (...names: string[]): string[] => names.map((name) => `${databases}/enlist/${name}.test.ts`);
-const ofOwnRoute = [...served("statements", "isolation", "notifications"), `${databases}/contract/postgres.test.ts`];
+const served = (...names: string[]): string[] => names.map((name) => `${node}/enlist/${name}.test.ts`);
+const ofOwnRoute = [...served("statements", "isolation", "notifications"), "test/contract/postgres.test.ts"];
 
 /** Nearly every test of node/enlist/ reaches its core, so a survivor would otherwise cost the time of all of them. */
 const nearestToOrm = {
@@ -54,7 +57,7 @@ const nearestToOrm = {
   "node/enlist/routes/postgres/meaning": unit("texts"),
   "node/enlist/routes/postgres/used-tables": served("isolation"),
   "node/enlist/routes/postgres/notifications": served("notifications"),
-  "node/enlist/routes/postgres/overlapped-prepares": [`${databases}/overlaps.test.ts`],
+  "node/enlist/routes/postgres/overlapped-prepares": [`${node}/overlaps.test.ts`],
   "node/enlist/routes/postgres/own-route": ofOwnRoute,
   "node/enlist/routes/postgres/session-locks": ofOwnRoute,
   "node/enlist/routes/postgres/branch-route": served("branch", "isolation", "notifications"),
@@ -241,7 +244,7 @@ function resourceArea(folder: string, nearest: Readonly<Record<string, readonly 
     sources: [path],
     tests: [...new Set(Object.values(nearest).flat())],
     nearest: Object.fromEntries(Object.entries(nearest).map(([start, tests]) => [`${path}/${start}`, tests])),
-    reloaded: ["participant", `test/${resources}`, databases],
+    reloaded: ["participant", `test/${resources}`, databases, ...helpers],
   };
 }
 
@@ -352,14 +355,21 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["runtime/databases/sql"],
     tests: [...new Set(Object.values(nearestToSql).flat())],
     nearest: nearestToSql,
-    reloaded: ["runtime/databases/sql", "test/runtime/databases/sql", "participant", `test/${resources}`, databases],
+    reloaded: [
+      "runtime/databases/sql",
+      "test/runtime/databases/sql",
+      "participant",
+      `test/${resources}`,
+      databases,
+      ...helpers,
+    ],
     hasCaches: true,
   },
   convoys: {
     sources: Object.keys(nearestToConvoys),
     tests: [...new Set(Object.values(nearestToConvoys).flat())],
     nearest: nearestToConvoys,
-    reloaded: ["coordinator", "test/coordinator", "participant", `test/${resources}`, databases],
+    reloaded: ["coordinator", "test/coordinator", "participant", `test/${resources}`, databases, ...helpers],
   },
   transactions: {
     sources: ["coordinator/transactions"],
@@ -405,7 +415,7 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["node/enlist"],
     tests: [...new Set(Object.values(nearestToOrm).flat())],
     nearest: nearestToOrm,
-    reloaded: ["node/enlist", "test/node/enlist", `${databases}/enlist`],
+    reloaded: ["node/enlist", "test/node/enlist", `${node}/enlist`, "test/support/enlist"],
   },
 };
 

@@ -25,8 +25,8 @@ export interface Kind {
 const patterns = {
   "long-lived": /load\/long-lived\./,
   kills: /kill-at-|suites\/.*\/(transfers|old-copies|pipeline)\./,
-  load: /suites\/.*\/(bench|bench-\w+|flood|million|overload|sidecar|streams)\.|participant\/retention/,
-  processes: /^test\/(suites|system|contract|released|cli|integration)\//,
+  load: /suites\/bench\/|suites\/.*\/(flood|million|overload|sidecar|streams)\.|participant\/retention/,
+  processes: /^test\/(suites|system|contract|released|cli|integration|repository|tools(?!\/spec))\//,
   models: /explore\/|ballots|tools\/spec/,
   statements: /^test\/participant\//,
   schedules: /./,

@@ -13,17 +13,21 @@ import { folderOf, type Suite } from "./list.ts";
 const COMMON = [
   ".ci/install",
   ".ci/newest",
+  ".ci/packages",
   ".ci/run",
   "package-lock.json",
   "package.json",
   "test/support/shared-worker.ts",
   "tools/bundle-for-tests.ts",
   "tools/quick-go.ts",
+  "tools/tiers.ts",
   "vitest.config.ts",
 ];
 /** The files that count where a test names them. The server's sources count only for a suite that is about them. */
-const FOLLOWED = /^(test|tools|docs|examples|deploy)\/|\.md$/;
-const PATH = /(?<=["'`])[\w./-]+(?=["'`#])/g;
+const FOLLOWED = /^(test|tools|docs|examples|deploy)\/|\.md$|^LICENSE$/;
+/** Also after a `${root}`, and the folder before a `${name}`. */
+const PATH = /(?<=["'`}])([\w./-]+(?=["'`#\s])|[\w./-]+\/(?=\$\{))/g;
+const VARIABLE = /(?<=\benv\[")\w+/g;
 const MODULE = /\.[cm]?ts$/;
 const IMPORT = /(?<=^(?:import|export|\}).* from "|^import ")\.[^"]+/gm;
 
@@ -99,18 +103,25 @@ function upFrom(path: string): string[] {
   return path === "." ? [] : [path, ...upFrom(posix.dirname(path))];
 }
 
-/** What changes a suite's result from outside the repository: the languages' versions, and the tests' variables. */
+/** The languages' versions, which change a result from outside the repository. */
 export function toolchain(): string[] {
   const commands = ["node --version", "go version", "java --version", "python3 --version", "cat /etc/os-release"];
-  const variables = ["SEED", "RUBY", "PHP", "PHP_FPM", "LARAVEL_AUTOLOAD", "ORM_PACKAGES", "EARLIER_COMMAND"];
-  return [
-    ...commands.map((command) => spawnSync(command, { shell: true, encoding: "utf8" }).stdout),
-    ...variables.map((name) => `${name}=${process.env[name] ?? ""}`),
-  ];
+  return commands.map((command) => spawnSync(command, { shell: true, encoding: "utf8" }).stdout);
 }
 
+/** Variables that say only where things are. */
+const PLACES = new Set(["HOME", "NODE_COMPILE_CACHE", "PATH", "SERVERS", "XDG_CACHE_HOME"]);
+const RUNNERS_VARIABLES = ["GOFLAGS", "NODE_OPTIONS", "PYTEST_ADDOPTS"];
+
+/** The hash also has each variable that the tests read, since such a one can choose other counts or versions. */
 export function hashOf(root: string, files: readonly string[], tools: readonly string[]): string {
   const sum = createHash("sha256").update(JSON.stringify(tools));
-  for (const file of files) sum.update(`${file}\0${hash("sha256", readFileSync(posix.join(root, file)))}\0`);
+  const variables = new Set(RUNNERS_VARIABLES);
+  for (const file of files) {
+    const content = readFileSync(posix.join(root, file));
+    sum.update(`${file}\0${hash("sha256", content)}\0`);
+    if (file.startsWith("test/")) for (const name of content.toString().match(VARIABLE) ?? []) variables.add(name);
+  }
+  for (const name of variables.difference(PLACES)) sum.update(`${name}=${process.env[name] ?? ""}\0`);
   return sum.digest("hex").slice(0, 32);
 }

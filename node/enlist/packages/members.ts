@@ -4,7 +4,7 @@ import { NemconError } from "../../../runtime/base/errors/index.ts";
 import { propertyOf } from "../properties.ts";
 import { warnOnce } from "../warnings.ts";
 
-/** test/node/enlist/versions.ts tries each oldest version. The newest ones are those of test/node/enlist/packages/. */
+/** test/suites/node/versions.ts tries each oldest version. The newest ones are those of test/node/enlist/packages/. */
 export const TESTED_VERSIONS = {
   "@prisma/adapter-mariadb": { oldest: "7.10.0", newest: "7.10.1" },
   "@prisma/adapter-pg": { oldest: "7.0.0", newest: "7.10.1" },

@@ -193,4 +193,4 @@ elsewhere:
   - request: above read committed inserts a row, which may serve as a lock, and reads another table in a later local transaction
     remedy: use read committed, or [accept the one snapshot](#isolation)
     in: [own, branch, sqlalchemy, django, shared, spring, rails, laravel, go]
-    test: test/suites/stacks/defaults.test.ts
+    test: test/contract/defaults.ts

@@ -7,7 +7,7 @@ export const notSimulated = [
   },
   {
     files: ["participant/test-databases.ts"],
-    tests: ["test/suites/node/test-cluster.test.ts"],
+    tests: ["test/suites/stacks/test-cluster.test.ts"],
   },
   {
     files: ["participant/lacking-votes.ts"],

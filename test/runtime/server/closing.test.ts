@@ -10,7 +10,7 @@ import { Acceptor } from "../../../acceptor/acceptor.ts";
 import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
 import { journalFile } from "../../../runtime/journal/index.ts";
 import { ownMachine } from "../../../runtime/net/index.ts";
-import { prepareNode, type NodeComponents } from "../../../runtime/server/index.ts";
+import { prepareNode } from "../../../runtime/server/index.ts";
 
 /** Prepares a node whose role does nothing but show the scheduler that every role is given. */
 function prepareIdleNode(directory: string) {
@@ -28,7 +28,7 @@ function prepareIdleNode(directory: string) {
       open: (replayed) => core.open(replayed),
       onControl: () => undefined,
       http: () => assert.fail("The node has no port."),
-      operator: {} as NodeComponents["operator"],
+      operator: {},
       services: () => [],
     };
   });

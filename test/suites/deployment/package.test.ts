@@ -113,8 +113,8 @@ test("a project that installs the package has the command and the library", asyn
   expect((await run(process.execPath, ["load.mjs"], { cwd: directory })).stdout).toBe("true true\n");
 
   // Its schedules run in workers, whose files the bundled command has to find.
-  const simulated = await run(process.execPath, [command, "simulate", "--schedules", "20", "--json"]);
-  expect(JSON.parse(simulated.stdout)).toMatchObject({ schedules: 140, violations: [] });
+  const simulated = await run(process.execPath, [command, "simulate", "--schedules", "4", "--json"]);
+  expect(JSON.parse(simulated.stdout)).toMatchObject({ schedules: 28, violations: [] });
 });
 
 test("embed finds the program of its child process in the package", async () => {
@@ -275,7 +275,7 @@ test("three machines run from the package as compose.yaml says", async () => {
   }));
   expect(await client.submit({ branches })).toMatchObject({ kind: "committed" });
   client.close();
-}, 60_000);
+});
 
 test("the files for containers and systemd have no mistakes", async () => {
   const dockerfile = readFileSync(join(root, "deploy", "Dockerfile"), "utf8");

@@ -9,6 +9,7 @@ import { nemcon } from "../../cli/nemcon.ts";
 import { startPuppet, type Puppet } from "../../contract/puppet.ts";
 import { ownFolder } from "../../support/programs.ts";
 import { byTier } from "../../support/counts.ts";
+import { inSoak } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { javaOrms } from "../../support/orms.ts";
 import { eventually, progresses, Server } from "../../support/processes/processes.ts";
@@ -158,7 +159,9 @@ test.skipIf(isSkipped)("eight users leave exact sums while all processes are kil
       STALLED_MS,
     );
 
-  const kills = [() => restart("Accounts"), () => restart("Orders"), () => active.kill(), () => restart("Checkout")];
+  // Each restart costs the start of a JVM, so outside the soak one callee stands for the others.
+  const callees: Role[] = inSoak ? ["Accounts", "Orders"] : ["Orders"];
+  const kills = [...callees.map((role) => () => restart(role)), () => active.kill(), () => restart("Checkout")];
   for (const kill of kills) {
     await goesOn();
     await eventually("a purchase is prepared in part", async () => (await mysql.prepared()).length > 0, STALLED_MS);

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { ComparedRun, Contender } from "../../../lab/compare/index.ts";
 import { nemconAlone } from "../../cli/nemcon.ts";
+import { inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 
 /** Many leases long, so that a takeover ends within it on a busy machine, too. */
@@ -35,11 +36,12 @@ async function compare(protocols: string, faults: string) {
 }
 
 test.skipIf(isMissing("postgres"))("only plain 2pc waits for a lost coordinator's return", async () => {
-  const { waits, page } = await compare("2pc,2pc-shared,paxos-commit", "coordinator-loss");
+  const { waits, page } = await compare(`2pc,2pc-shared${inSoak ? ",paxos-commit" : ""}`, "coordinator-loss");
   expect(waits).toEqual({
     "coordinator-loss 2pc local": "for the outage's end",
     "coordinator-loss 2pc shared": "for another coordinator",
-    "coordinator-loss paxos-commit local": "for another coordinator",
+    // test/suites/protocols/takeover.test.ts has this rule in CI.
+    ...(inSoak && { "coordinator-loss paxos-commit local": "for another coordinator" }),
   });
   expect(page).toContain("Two-phase commit with a shared journal");
 });

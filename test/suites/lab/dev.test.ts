@@ -9,6 +9,7 @@ import { freePorts } from "../../../runtime/host/process/ports.ts";
 import { connect } from "../../../node/client/index.ts";
 import { DevBranches } from "../../../lab/cluster/branches.ts";
 import type { DemoFigures } from "../../../lab/demo/demo.ts";
+import { inSoak } from "../../support/counts.ts";
 import { dev, isAlive, main, type Ready } from "../../support/processes/dev.ts";
 import { eventually } from "../../support/processes/processes.ts";
 
@@ -81,22 +82,25 @@ test("data that was deleted is new at the next start, whoever remembers it", asy
   }
 });
 
-test.each(["kv-a", "docs/shop.sql"])("the demonstration of %s ends VALID", async (workload) => {
-  const args = ["--once", "--port", "0", "--workload", workload, "--directory", join(directory, basename(workload))];
-  const { ended, line, stderr } = dev(args);
-  await line<Ready>();
-  const { demo } = await line<{ demo: DemoFigures }>();
-  expect(demo.verdict.violations).toEqual([]);
-  expect([demo.workload, demo.verdict.valid, demo.unknown, demo.branchesLeft]).toEqual([
-    basename(workload),
-    true,
-    0,
-    0,
-  ]);
-  expect(demo.committed).toBeGreaterThan(10);
-  expect(demo.verdict.compared).toBe(demo.submitted);
-  expect(await ended, stderr()).toBe(0);
-});
+test.each(inSoak ? ["docs/shop.sql", "kv-a"] : ["docs/shop.sql"])(
+  "the demonstration of %s ends VALID",
+  async (workload) => {
+    const args = ["--once", "--port", "0", "--workload", workload, "--directory", join(directory, basename(workload))];
+    const { ended, line, stderr } = dev(args);
+    await line<Ready>();
+    const { demo } = await line<{ demo: DemoFigures }>();
+    expect(demo.verdict.violations).toEqual([]);
+    expect([demo.workload, demo.verdict.valid, demo.unknown, demo.branchesLeft]).toEqual([
+      basename(workload),
+      true,
+      0,
+      0,
+    ]);
+    expect(demo.committed).toBeGreaterThan(10);
+    expect(demo.verdict.compared).toBe(demo.submitted);
+    expect(await ended, stderr()).toBe(0);
+  },
+);
 
 test("a workload that is wrong is told with its line before anything starts", async () => {
   const file = join(directory, "wrong.sql");

@@ -226,12 +226,10 @@ test("a sidecar that is killed leaves no application, and nothing that it has st
 /** How long the load lasts; SIDECAR_SECONDS=60 for a minute. */
 const SECONDS = Number(process.env["SIDECAR_SECONDS"] ?? (inSoak ? 10 : 3));
 
-test(
-  "under full load through the sidecar, while the application writes the same rows itself, no transaction is split",
-  async () => {
-    const application = beside(
-      "stock.db",
-      `import { setImmediate } from "node:timers/promises";
+test("under full load through the sidecar, while the application writes the same rows itself, no transaction is split", async () => {
+  const application = beside(
+    "stock.db",
+    `import { setImmediate } from "node:timers/promises";
        import Database from ${JSON.stringify(sqlite)};
        const database = new Database("stock.db", { timeout: 1_000 });
        database.exec("CREATE TABLE stock (id INTEGER PRIMARY KEY, n INTEGER NOT NULL)");
@@ -271,29 +269,27 @@ test(
        await Promise.all([write(), ...Array.from({ length: 32 }, submit)]);
        const metrics = await (await fetch(process.env.NEMCON_URL + "/metrics")).text();
        console.log(JSON.stringify({ ...counts, isHeuristic: /state="heuristic"\\} [^0]/.test(metrics) }));`,
-    );
-    const bank = new SqliteDatabase(join(directory, "data", "bank-b.db"), { readonly: true });
-    const balance = (): number => bank.prepare<[], number>("SELECT sum(balance) FROM checking").pluck().get() ?? 0;
-    const before = balance();
-    expect(await application.ended, application.said()).toEqual([0, null]);
-    const counts = JSON.parse(
-      application
-        .said()
-        .split("\n")
-        .find((line) => line.startsWith("{")) ?? "",
-    ) as {
-      readonly [name in "own" | "refused" | "committed" | "aborted" | "other"]: number;
-    } & { readonly isHeuristic: boolean };
-    expect(counts).toMatchObject({ other: 0, isHeuristic: false });
-    expect(Math.min(counts.own, counts.committed)).toBeGreaterThan(0);
-    const stock = new SqliteDatabase(join(directory, "stock.db"), { readonly: true });
-    expect(stock.prepare("SELECT sum(n) FROM stock").pluck().get()).toBe(counts.own + counts.committed);
-    expect(balance() - before).toBe(counts.committed);
-    stock.close();
-    bank.close();
-  },
-  SECONDS * 1_000 + 60_000,
-);
+  );
+  const bank = new SqliteDatabase(join(directory, "data", "bank-b.db"), { readonly: true });
+  const balance = (): number => bank.prepare<[], number>("SELECT sum(balance) FROM checking").pluck().get() ?? 0;
+  const before = balance();
+  expect(await application.ended, application.said()).toEqual([0, null]);
+  const counts = JSON.parse(
+    application
+      .said()
+      .split("\n")
+      .find((line) => line.startsWith("{")) ?? "",
+  ) as {
+    readonly [name in "own" | "refused" | "committed" | "aborted" | "other"]: number;
+  } & { readonly isHeuristic: boolean };
+  expect(counts).toMatchObject({ other: 0, isHeuristic: false });
+  expect(Math.min(counts.own, counts.committed)).toBeGreaterThan(0);
+  const stock = new SqliteDatabase(join(directory, "stock.db"), { readonly: true });
+  expect(stock.prepare("SELECT sum(n) FROM stock").pluck().get()).toBe(counts.own + counts.committed);
+  expect(balance() - before).toBe(counts.committed);
+  stock.close();
+  bank.close();
+});
 
 test("a database in the configuration file names the participant, as one in a flag does", async () => {
   const file = join(directory, "sidecar.yaml");

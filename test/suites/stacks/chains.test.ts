@@ -15,7 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { isFrameworkMissing } from "../../support/frameworks/launch.ts";
-import { byTier, covering, inSoak } from "../../support/counts.ts";
+import { byTier, inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { eventually, RECOVERY_MS } from "../../support/processes/processes.ts";
 import { NAMES, RECIPES, Services, type Name } from "../../support/stacks/recipes.ts";
@@ -251,10 +251,13 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
           for (const isCalled of [false, true]) expect(await put(isCalled, moment, "RAISE")).toMatch(/^50\d 0$/);
       });
 
-      // Each death costs a start, so CI gives each moment one hop and one place, which differ from service to service.
+      // Each death costs a start, so CI gives each service one death on each hop, at moments and in places that differ
+      // from service to service.
       const turn = NAMES.indexOf(name);
-      const deaths = covering(MOMENTS, turn % 2 === 0 ? HOPS : HOPS.toReversed()).flatMap(([moment, hop]) =>
-        (inSoak ? [false, true] : [(moment + (turn >> 1)) % 2 === 1]).map((isCalled) => ({ moment, hop, isCalled })),
+      const deaths = HOPS.flatMap((hop, at) =>
+        (inSoak ? MOMENTS : [MOMENTS[(turn + at) % MOMENTS.length]!]).flatMap((moment) =>
+          (inSoak ? [false, true] : [(at + (turn >> 1)) % 2 === 1]).map((isCalled) => ({ moment, hop, isCalled })),
+        ),
       );
       test.each(deaths)(
         "the order takes effect once or never if its worker dies after $moment calls, on $hop; it is called: $isCalled",

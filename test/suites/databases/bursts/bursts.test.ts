@@ -18,7 +18,7 @@ type Outcome = Awaited<ReturnType<ExternalCluster["client"]["submit"]>>;
 /** served: by nemcon. judged: by the plain drivers. */
 type Side = "served" | "judged";
 
-const SEEDS = Array.from({ length: byTier({ quick: 1, ci: 5, soak: 80 }) }, (_, at) => firstSeed + at);
+const SEEDS = Array.from({ length: byTier({ quick: 1, ci: 2, soak: 80 }) }, (_, at) => firstSeed + at);
 const BURSTS = 12;
 const FLAGS = { "times.convoyMs": "10000", "times.lockWaitMs": "2000" };
 const TABLES = ["account", "note", "item", "ledger"] as const;

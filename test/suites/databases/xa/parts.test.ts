@@ -31,7 +31,9 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     expect(await db.sql(row.outcome)).toEqual([["joined"]]);
     expect(await server().prepared()).toHaveLength(1);
     expect((await tx[end]()).kind).toBe(outcome);
-    expect([await free(), await db.sql(row.outcome)]).toEqual([left, [[outcome]]]);
+    expect(await free()).toBe(left);
+    // While the participant has the row locked, the query says `joined`, and a service asks again.
+    await expect.poll(() => db.sql(row.outcome)).toEqual([[outcome]]);
   });
 
   test("the query of the packages' page finds a ticket's row", async () => {

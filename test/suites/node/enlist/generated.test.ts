@@ -75,66 +75,61 @@ function handlerOf({ pool, local }: Enlisted, request: string, acts: readonly Ac
 const HANDLERS = byTier({ quick: 60, ci: 60, soak: 1_500 });
 const AT_ONCE = 6;
 
-test.skipIf(isMissing("postgres"))(
-  "a joined handler writes what a plain one writes",
-  { timeout: 60_000 + HANDLERS * 2_000 },
-  async () => {
-    const server = await startServer("postgres");
-    onTestFinished(() => server.close());
-    const { enlisted, sql, cluster } = await enlistedShop(server, [SCHEMA]);
-    const on = enlisted({ waitMs: 400 }, { max: 70, idleTimeoutMillis: 0 });
-    for (const db of await Promise.all(Array.from({ length: 70 }, () => on.pool.connect()))) db.release();
-    let committed = 0;
+test.skipIf(isMissing("postgres"))("a joined handler writes what a plain one writes", async () => {
+  const server = await startServer("postgres");
+  onTestFinished(() => server.close());
+  const { enlisted, sql, cluster } = await enlistedShop(server, [SCHEMA]);
+  const on = enlisted({ waitMs: 400 }, { max: 70, idleTimeoutMillis: 0 });
+  for (const db of await Promise.all(Array.from({ length: 70 }, () => on.pool.connect()))) db.release();
+  let committed = 0;
 
-    const check = async (acts: readonly Act[], index: number) => {
-      const about = `SEED=${firstSeed}, handler ${index}: ${JSON.stringify(acts)}`;
-      const plain = handlerOf(on, `plain ${index}`, acts);
-      // The three resume from one promise, where contexts get mixed most easily.
-      const [gate, numbers] = [Promise.withResolvers<void>(), new Map<string, unknown>()];
-      const joined = (end: "commit" | "abort") =>
-        on
-          .joined(end, async () => {
-            if (numbers.set(end, await on.value("SELECT txid_current()")).size === 2) gate.resolve();
-            return gate.promise.then(handlerOf(on, `${end} ${index}`, acts).handle);
-          })
-          .finally(gate.resolve);
-      const [answer, [kind, said]] = await Promise.all([
-        gate.promise.then(plain.handle),
-        joined("commit"),
-        joined("abort"),
-      ]);
-      await Promise.all(plain.facts.unawaited);
-      if (kind === "committed") committed += 1;
-      return { about, index, answer, kind, said, plain, number: String(numbers.get("commit")) };
-    };
-    const left = (
-      await fc.sample<Act[]>(actsOf(3), { seed: firstSeed, numRuns: HANDLERS, plugins: [fc.unbiased()] })
-    ).entries();
-    const results: Awaited<ReturnType<typeof check>>[] = [];
-    await Promise.all(
-      Array.from({ length: AT_ONCE }, async () => {
-        for (const [index, acts] of left) results.push(await check(acts, index));
-      }),
+  const check = async (acts: readonly Act[], index: number) => {
+    const about = `SEED=${firstSeed}, handler ${index}: ${JSON.stringify(acts)}`;
+    const plain = handlerOf(on, `plain ${index}`, acts);
+    // The three resume from one promise, where contexts get mixed most easily.
+    const [gate, numbers] = [Promise.withResolvers<void>(), new Map<string, unknown>()];
+    const joined = (end: "commit" | "abort") =>
+      on
+        .joined(end, async () => {
+          if (numbers.set(end, await on.value("SELECT txid_current()")).size === 2) gate.resolve();
+          return gate.promise.then(handlerOf(on, `${end} ${index}`, acts).handle);
+        })
+        .finally(gate.resolve);
+    const [answer, [kind, said]] = await Promise.all([
+      gate.promise.then(plain.handle),
+      joined("commit"),
+      joined("abort"),
+    ]);
+    await Promise.all(plain.facts.unawaited);
+    if (kind === "committed") committed += 1;
+    return { about, index, answer, kind, said, plain, number: String(numbers.get("commit")) };
+  };
+  const left = (
+    await fc.sample<Act[]>(actsOf(3), { seed: firstSeed, numRuns: HANDLERS, plugins: [fc.unbiased()] })
+  ).entries();
+  const results: Awaited<ReturnType<typeof check>>[] = [];
+  await Promise.all(
+    Array.from({ length: AT_ONCE }, async () => {
+      for (const [index, acts] of left) results.push(await check(acts, index));
+    }),
+  );
+  await cluster.settled();
+  await until("nothing is prepared", async () => (await server.prepared()).length === 0);
+
+  const rows = await sql("SELECT request, number, concat_ws(' ', path, n, tenant) FROM made ORDER BY path");
+  const rowsWhere = (column: number, value: string) => rows.filter((row) => row[column] === value).map((row) => row[2]);
+  for (const { about, index, answer, kind, said, plain, number } of results) {
+    const mayAbort = kind === "aborted" && plain.facts.leavesTransaction;
+    const wanted = mayAbort ? [] : rowsWhere(0, `plain ${index}`);
+    expect([kind, said], about).toEqual(
+      mayAbort ? [kind, expect.stringContaining("waits for an open local")] : ["committed", answer],
     );
-    await cluster.settled();
-    await until("nothing is prepared", async () => (await server.prepared()).length === 0);
-
-    const rows = await sql("SELECT request, number, concat_ws(' ', path, n, tenant) FROM made ORDER BY path");
-    const rowsWhere = (column: number, value: string) =>
-      rows.filter((row) => row[column] === value).map((row) => row[2]);
-    for (const { about, index, answer, kind, said, plain, number } of results) {
-      const mayAbort = kind === "aborted" && plain.facts.leavesTransaction;
-      const wanted = mayAbort ? [] : rowsWhere(0, `plain ${index}`);
-      expect([kind, said], about).toEqual(
-        mayAbort ? [kind, expect.stringContaining("waits for an open local")] : ["committed", answer],
-      );
-      expect([rowsWhere(0, `commit ${index}`), rowsWhere(1, number), rowsWhere(0, `abort ${index}`)], about).toEqual([
-        wanted,
-        wanted,
-        [],
-      ]);
-    }
-    expect(committed).toBeGreaterThan(HANDLERS / 2);
-    expect(rows.length).toBeGreaterThan(HANDLERS);
-  },
-);
+    expect([rowsWhere(0, `commit ${index}`), rowsWhere(1, number), rowsWhere(0, `abort ${index}`)], about).toEqual([
+      wanted,
+      wanted,
+      [],
+    ]);
+  }
+  expect(committed).toBeGreaterThan(HANDLERS / 2);
+  expect(rows.length).toBeGreaterThan(HANDLERS);
+});

@@ -1,4 +1,4 @@
-/** What rests on other packages' private members. test/node/enlist/versions.ts also runs this file with other versions. */
+/** What rests on other packages' private members. test/suites/node/versions.ts also runs this file with other versions. */
 
 import { readFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";

@@ -30,7 +30,6 @@ const WAL_BYTES = 8 * MIB;
 /** Growth from the third quarter of the run to its last. Short runs are over before the heaps have their size: they go by steps of 32 MiB. */
 const GROWTH_MIB = transactions < 500_000 ? 96 : 32;
 const START_CPU_MS = 2_000;
-const RUN_MS = 120_000 + transactions * 10;
 
 let cluster: Cluster;
 let load: LoadOptions;
@@ -47,39 +46,35 @@ beforeAll(async () => {
   load = { address: coordinator.address, banks, seed: firstSeed, records: 100_000, transactions, concurrency: 256 };
   workloadOf(load).prepare(banks);
   await cluster.start();
-}, RUN_MS);
+});
 afterAll(async () => {
   client?.kill("SIGKILL");
   await cluster.close();
 });
 
-test.runIf(inCi || asked !== undefined)(
-  `${transactions} transactions leave nothing behind that grows`,
-  { timeout: RUN_MS },
-  async () => {
-    const letGo = await holdIds();
-    const { progress, samples, seconds, verdict } = await run();
-    letGo();
-    const replays = await killAndStart();
-    const judged = await verdict();
-    const kept = await Promise.all([progress.first, progress.last].map(async (id) => cluster.client.transaction(id)));
-    report(samples, seconds, replays, judged);
+test.runIf(inCi || asked !== undefined)(`${transactions} transactions leave nothing behind that grows`, async () => {
+  const letGo = await holdIds();
+  const { progress, samples, seconds, verdict } = await run();
+  letGo();
+  const replays = await killAndStart();
+  const judged = await verdict();
+  const kept = await Promise.all([progress.first, progress.last].map(async (id) => cluster.client.transaction(id)));
+  report(samples, seconds, replays, judged);
 
-    expect(judged.violations).toEqual([]);
-    expect(progress.committed).toBeGreaterThan(transactions / 2);
-    expect(kept.map(({ state }) => state)).toEqual(["committed", "committed"]);
-    for (const { name, growth } of growths(samples)) expect(growth, `${name} in MiB`).toBeLessThan(GROWTH_MIB);
-    for (const { journal, wal } of samples)
-      for (const node of Object.keys(journal)) {
-        const bound = node === "c" ? outcomesMaxBytes : PARTICIPANT_MAX_BYTES;
-        expect(journal[node], `journal of ${node}`).toBeLessThan(bound * 1.1);
-        expect(wal[node], `-wal file of ${node}`).toBeLessThan(2 * WAL_BYTES);
-      }
-    // Beside other tests the same work takes up to twice the CPU time. There the bound of the journal bounds the start.
-    if (asked !== undefined)
-      for (const { name, cpuMs } of replays) expect(cpuMs, `start of ${name}`).toBeLessThan(START_CPU_MS);
-  },
-);
+  expect(judged.violations).toEqual([]);
+  expect(progress.committed).toBeGreaterThan(transactions / 2);
+  expect(kept.map(({ state }) => state)).toEqual(["committed", "committed"]);
+  for (const { name, growth } of growths(samples)) expect(growth, `${name} in MiB`).toBeLessThan(GROWTH_MIB);
+  for (const { journal, wal } of samples)
+    for (const node of Object.keys(journal)) {
+      const bound = node === "c" ? outcomesMaxBytes : PARTICIPANT_MAX_BYTES;
+      expect(journal[node], `journal of ${node}`).toBeLessThan(bound * 1.1);
+      expect(wal[node], `-wal file of ${node}`).toBeLessThan(2 * WAL_BYTES);
+    }
+  // Beside other tests the same work takes up to twice the CPU time. There the bound of the journal bounds the start.
+  if (asked !== undefined)
+    for (const { name, cpuMs } of replays) expect(cpuMs, `start of ${name}`).toBeLessThan(START_CPU_MS);
+});
 
 /** A client that has ids and uses none: what is told of closed ids must not wait for it. */
 async function holdIds(): Promise<() => void> {

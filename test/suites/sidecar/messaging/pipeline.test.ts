@@ -17,7 +17,6 @@ const CUSTOMERS = 10;
 const ORDERS = Number(process.env["ORDERS"] ?? (inSoak ? 500 : 200));
 /** Orders between two kills, once each process was killed. */
 const BETWEEN_KILLS = 100;
-const RUN_MS = 120_000 + ORDERS * 100;
 
 /** A worker process, over all its lives. */
 class PipelineWorker {
@@ -94,38 +93,34 @@ function booked(file: string): { readonly id: number; readonly customer: number 
   }
 }
 
-test(
-  `${ORDERS} orders, whatever dies`,
-  async () => {
-    const ordering = Promise.all(Array.from({ length: CUSTOMERS }, (_, customer) => order(customer)));
-    const last = cluster.banks.at(-1)?.file ?? "";
-    const processes = [...cluster.servers, ...workers];
-    for (let turn = 0; turn < processes.length || booked(last).length + BETWEEN_KILLS < ORDERS; turn += 1) {
-      const victim = processes[turn % processes.length];
-      await victim?.kill();
-      await victim?.start();
-      const shipped = booked(last).length + BETWEEN_KILLS;
-      if (turn < processes.length) continue;
-      await progresses("orders are shipped", () => booked(last).length, Math.min(shipped, ORDERS), 60_000);
+test(`${ORDERS} orders, whatever dies`, async () => {
+  const ordering = Promise.all(Array.from({ length: CUSTOMERS }, (_, customer) => order(customer)));
+  const last = cluster.banks.at(-1)?.file ?? "";
+  const processes = [...cluster.servers, ...workers];
+  for (let turn = 0; turn < processes.length || booked(last).length + BETWEEN_KILLS < ORDERS; turn += 1) {
+    const victim = processes[turn % processes.length];
+    await victim?.kill();
+    await victim?.start();
+    const shipped = booked(last).length + BETWEEN_KILLS;
+    if (turn < processes.length) continue;
+    await progresses("orders are shipped", () => booked(last).length, Math.min(shipped, ORDERS), 60_000);
+  }
+  await ordering;
+  await progresses(
+    () => `orders are shipped; ${workers.map(({ stderr }) => stderr).join("")}`,
+    () => booked(last).length,
+    ORDERS,
+    60_000,
+  );
+  for (const { name, file } of cluster.banks) {
+    const rows = booked(file);
+    expect(
+      rows.map(({ id }) => id).toSorted((a, b) => a - b),
+      name,
+    ).toEqual(Array.from({ length: ORDERS }, (_, id) => id));
+    for (let customer = 0; customer < CUSTOMERS; customer += 1) {
+      const own = rows.filter((row) => row.customer === customer).map(({ id }) => id);
+      expect(own, `${name}, customer ${customer}`).toEqual(own.toSorted((a, b) => a - b));
     }
-    await ordering;
-    await progresses(
-      () => `orders are shipped; ${workers.map(({ stderr }) => stderr).join("")}`,
-      () => booked(last).length,
-      ORDERS,
-      60_000,
-    );
-    for (const { name, file } of cluster.banks) {
-      const rows = booked(file);
-      expect(
-        rows.map(({ id }) => id).toSorted((a, b) => a - b),
-        name,
-      ).toEqual(Array.from({ length: ORDERS }, (_, id) => id));
-      for (let customer = 0; customer < CUSTOMERS; customer += 1) {
-        const own = rows.filter((row) => row.customer === customer).map(({ id }) => id);
-        expect(own, `${name}, customer ${customer}`).toEqual(own.toSorted((a, b) => a - b));
-      }
-    }
-  },
-  RUN_MS,
-);
+  }
+});

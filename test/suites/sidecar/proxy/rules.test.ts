@@ -12,7 +12,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { connect } from "../../../../node/client/index.ts";
 import { Collector } from "../../../support/collector.ts";
 import { ConsoleApi } from "../../../support/console.ts";
-import { Application, type Handler } from "./application.ts";
+import { Application, type Handler } from "../../../support/stacks/application.ts";
 import { at, placesFor, Sidecars, type Sidecar } from "../../../support/processes/sidecars.ts";
 
 const NAMES = ["shop", "stock", "bank"] as const;

@@ -48,8 +48,8 @@ import org.springframework.web.util.HtmlUtils;
 
 /**
  * A Spring Boot service with the starter: `Steps URL PORT`. It knows the steps of the tests in
- * test/suites/stacks/, and has a shop. Tests kill it often, so it names its beans, which
- * is faster than a scan.
+ * test/suites/stacks/, and has a shop. Tests kill it often, so it names its beans, which is faster
+ * than a scan.
  */
 @Configuration(proxyBeanMethods = false)
 @ImportAutoConfiguration({

@@ -1,6 +1,6 @@
 /**
  * Runs the tests that rest on other packages' private members with other versions of those packages:
- * `node test/node/enlist/versions.ts oldest` takes the oldest tested ones, and `latest` the registry's newest.
+ * `node test/suites/node/versions.ts oldest` takes the oldest tested ones, and `latest` the registry's newest.
  */
 
 import { execFileSync, spawnSync } from "node:child_process";
@@ -15,7 +15,7 @@ const EITHER = ["enlist/packages", "enlist/libraries", "prisma-mysql"];
 const TESTS = { oldest: EITHER, latest: [...EITHER, "enlist/mysql"] };
 const root = join(import.meta.dirname, "..", "..", "..");
 const [which] = process.argv.slice(2);
-if (which !== "oldest" && which !== "latest") throw new Error("Usage: node test/node/enlist/versions.ts oldest|latest");
+if (which !== "oldest" && which !== "latest") throw new Error("Usage: node test/suites/node/versions.ts oldest|latest");
 
 const folder = mkdtempSync(join(tmpdir(), "nemcon-versions-"));
 try {

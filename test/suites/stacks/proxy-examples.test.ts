@@ -6,17 +6,17 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
-import { commandOf, isFrameworkMissing } from "../../../support/frameworks/launch.ts";
-import { launch } from "../../../support/launch.ts";
-import { examplesOf, pageOf } from "../../../support/manual/page.ts";
-import { Application } from "./application.ts";
-import { at, placesFor, Sidecars } from "../../../support/processes/sidecars.ts";
-import * as manual from "../../../support/manual/sections.ts";
+import { commandOf, isFrameworkMissing } from "../../support/frameworks/launch.ts";
+import { launch } from "../../support/launch.ts";
+import { examplesOf, pageOf } from "../../support/manual/page.ts";
+import { Application } from "../../support/stacks/application.ts";
+import { at, placesFor, Sidecars } from "../../support/processes/sidecars.ts";
+import * as manual from "../../support/manual/sections.ts";
 
 test("a shop in Python and a stock in Node commit once for a key, and abort together", async () => {
   const command = examplesOf("README.md").find((each) => each.includes("npm run proxy")) ?? "false";
   const { stdout } = await promisify(execFile)("sh", ["-c", command], {
-    cwd: new URL("../../../../", import.meta.url),
+    cwd: new URL("../../../", import.meta.url),
   });
   expect(stdout.match(/^ {2}\d{3} .*|^VALID/gm)).toEqual([
     "  201 Order 1 is placed.",

@@ -5,9 +5,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
-import type { PartScript } from "../../../../runtime/base/values/index.ts";
-import { runStatements } from "../../../support/parts.ts";
-import { at, type Place } from "../../../support/processes/sidecars.ts";
+import type { PartScript } from "../../../runtime/base/values/index.ts";
+import { runStatements } from "../parts.ts";
+import { at, type Place } from "../processes/sidecars.ts";
 
 export interface Visit {
   readonly request: IncomingMessage;
