@@ -269,8 +269,8 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
           const file = join(services.group.directory, randomUUID());
           writeFileSync(file, "");
           const result = await put(isCalled, moment, `DIE ${file}`);
-          // A kept connection may have expired. A Node service that has begun the transaction has no ticket to repeat.
-          const runsAgain = hop === "nginx" && (isCalled || name !== "node");
+          // A kept connection may have expired. A Node service runs a keyed request once, and leaves the retry to its client.
+          const runsAgain = hop === "nginx" && (isCalled ? caller : name) !== "node";
           expect([existsSync(file), result]).toEqual([
             false,
             expect.stringMatching(runsAgain ? /^200 1$/ : /^(200 1|(409|5\d\d) 0)$/),
