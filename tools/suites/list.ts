@@ -52,7 +52,7 @@ const BUILD = [
 export const suites: readonly Suite[] = [
   { name: "go", needs: ["go"], about: ["go", LIBRARIES, ...JOINING] },
   { name: "java", needs: ["java"], about: ["java", LIBRARIES, ...JOINING] },
-  { name: "node", needs: ["node"], about: ["node", LIBRARIES, ...JOINING, "runtime/databases"] },
+  { name: "node", needs: ["go", "node", "python"], about: ["node", LIBRARIES, ...JOINING, "runtime/databases"] },
   { name: "php-ruby", needs: ["php", "ruby", "newest"], about: ["php", "composer.json", "ruby", ...JOINING] },
   { name: "python", needs: ["python"], about: ["python", LIBRARIES, ...JOINING] },
   {
