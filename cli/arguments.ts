@@ -45,6 +45,8 @@ export const positive = between(1, 1_000_000);
 /** The requests that a relay or a subscription may have under way. */
 export const requestsAtOnce = between(1, 1_000);
 
+export const attempts = between(1, 1_000_000);
+
 export function port(text: string): number {
   return whole(text, LARGEST_PORT);
 }

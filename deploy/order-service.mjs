@@ -29,7 +29,8 @@ async function answer({ method, url }) {
   const [, id, count] = /^\/orders\/([\w-]+)\/(\d+)$/.exec(url) ?? [];
   if (method !== "POST" || id === undefined) return [404, "Send POST /orders/ID/COUNT."];
   try {
-    const outcome = await service.transact(() => placeOrder(id, count), { key: id, tickets: ["orders", "stock"] });
+    const options = { key: id, attempts: 10, tickets: ["orders", "stock"] };
+    const outcome = await service.transact(() => placeOrder(id, count), options);
     return outcome.kind === "committed" ? [200, outcome.kind] : [503, `${outcome.kind}: ${outcome.detail}`];
   } catch (error) {
     return [409, `aborted: ${error.message}`];

@@ -2,12 +2,10 @@ package nemcon
 
 import (
 	"net/http"
-	"net/url"
-	"slices"
 )
 
 // Calls is a client whose calls join the transaction of their context, if they go to one of [Config]'s services or to a
-// --call port of a sidecar. Work that has sent a call that may write to any other address does not run again.
+// --call port of a sidecar.
 var Calls = &http.Client{Transport: Transport(nil)}
 
 // Transport makes a client of your own work as [Calls] does. A nil base stands for [http.DefaultTransport].
@@ -25,7 +23,7 @@ func (t transport) RoundTrip(call *http.Request) (*http.Response, error) {
 	if current.part == nil {
 		return t.next().RoundTrip(call)
 	}
-	response, err := t.sendFromPart(current, call)
+	response, err := t.sendFromPart(current.part, call)
 	// A refused call fails the request, even if the handler ignores the response.
 	if err == nil && response.Header.Get(failureHeader) != "" {
 		current.part.fail(failureFromHeader(response.Header.Get(failureHeader)))
@@ -33,8 +31,8 @@ func (t transport) RoundTrip(call *http.Request) (*http.Response, error) {
 	return response, err
 }
 
-func (t transport) sendFromPart(current *scope, call *http.Request) (*http.Response, error) {
-	from, settings := current.part, current.part.caller.settings
+func (t transport) sendFromPart(from *part, call *http.Request) (*http.Response, error) {
+	settings := from.caller.settings
 	participant := settings.participantAt(call.URL)
 	switch {
 	case settings.mistake != nil:
@@ -47,15 +45,11 @@ func (t transport) sendFromPart(current *scope, call *http.Request) (*http.Respo
 		call.Header.Set(contextHeader, noTransaction)
 		return t.next().RoundTrip(call)
 	case isSafe(call.Method):
-	case participant != "" || current.isCallPort(call.URL):
-		from.noteCall()
-	case call.Response != nil && settings.participantAt(call.Response.Request.URL) != "":
+	case participant == "" && call.Response != nil && settings.participantAt(call.Response.Request.URL) != "":
 		return refuseCall(call, from.fail(refusal("A service redirects a call to "+originOf(call)+
 			", where it would commit alone. Name that address among the services.")))
 	default:
 		from.noteCall()
-		// The path may hold a secret.
-		from.noteLasting(call.Method + " " + originOf(call))
 	}
 	if participant == "" {
 		return t.next().RoundTrip(call)
@@ -81,11 +75,6 @@ func (t transport) next() http.RoundTripper {
 		return http.DefaultTransport
 	}
 	return t.base
-}
-
-// isCallPort says whether the sidecar gives a call to this address its ticket.
-func (s *scope) isCallPort(target *url.URL) bool {
-	return isLoopback(target) && slices.Contains(s.callPorts, target.Port())
 }
 
 func isSafe(method string) bool {

@@ -12,7 +12,7 @@ const longestFailureHeader = 300
 // A Failure says why [Transact] has not committed, or why the work under a ticket was rolled back. The first one ends all
 // of that work, whatever the handler does with the error. [Middleware] reports it in the header Nemcon-Failure.
 type Failure struct {
-	// Reason is one of nemcon's stable reasons. After CONFLICT the caller runs the transaction again.
+	// Reason is one of nemcon's stable reasons. After CONFLICT another attempt may succeed.
 	Reason string
 	// Detail is for people, and has no data of rows.
 	Detail string

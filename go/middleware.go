@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"runtime/debug"
 	"strconv"
-	"strings"
 )
 
 const (
@@ -20,10 +19,8 @@ const (
 	rollbackHeader    = "Nemcon-Rollback"
 	libraryHeader     = "Nemcon-Library"
 	connectionsHeader = "Nemcon-Connections"
-	onceHeader        = "Nemcon-Once"
 	callHeader        = "Nemcon-Call"
 	acceptHeader      = "Nemcon-Accept"
-	portsHeader       = "Nemcon-Call-Ports"
 )
 
 // probeTicket is malformed. A caller learns from its refusal that the service joins.
@@ -89,16 +86,13 @@ func (m middleware) serveJoined(response http.ResponseWriter, request *http.Requ
 	own := reported(held.status, held.sentHeader)
 	own.Accept = request.Header.Get(acceptHeader)
 	ending, ofCalls := joined.caller.leave(joined, "", own)
-	lasting := cmp.Or(ending.Once, joined.firstLastingCall())
 	if outcome.failure != nil || (ofCalls != nil && !ending.IsOwn) {
-		setOnce(response.Header(), lasting)
 		answerFailure(response, request, cmp.Or(outcome.failure, ofCalls))
 		return
 	}
 	if ofCalls != nil {
 		held.sentHeader.Set(failureHeader, ofCalls.header())
 	}
-	setOnce(held.sentHeader, lasting)
 	held.release()
 }
 
@@ -107,14 +101,7 @@ func scopeOfJoined(request *http.Request, joined *part) *scope {
 	if name == "" || name == noTransaction {
 		name = unproxied
 	}
-	ports := strings.Fields(strings.ReplaceAll(request.Header.Get(portsHeader), ",", " "))
-	return &scope{context: name, part: joined, callPorts: ports}
-}
-
-func setOnce(header http.Header, lastingCall string) {
-	if lastingCall != "" {
-		header.Set(onceHeader, lastingCall)
-	}
+	return &scope{context: name, part: joined}
 }
 
 func (m middleware) runPart(joined *part, held *heldResponse, request *http.Request) {

@@ -246,8 +246,8 @@ func (s *mysqlSession) firstListed(use string, names []string) string {
 
 // serializableRerun asks the coordinator for a run in which the server locks every read.
 func serializableRerun(through string) *Failure {
-	failure := refusal("NEEDS_SERIALIZABLE The request would read an old snapshot through " + through + ", so its " +
-		"next run is serializable. A pool at read committed needs no such run.")
+	failure := refusal("NEEDS_SERIALIZABLE The request would read an old snapshot through " + through + ". Give " +
+		"the pool the level read committed, or allow a second attempt, which is serializable.")
 	failure.Reason = "CONFLICT"
 	return failure
 }

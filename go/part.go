@@ -1,7 +1,6 @@
 package nemcon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -45,7 +44,6 @@ type part struct {
 	calls                   int
 	hasRolledBackAroundCall bool
 	effects                 []effect
-	lastingCall             string // The first call that no rollback undoes.
 }
 
 type partState int
@@ -154,16 +152,6 @@ func (p *part) setRollbackOnly() (isInTime bool) {
 }
 
 func (p *part) noteCall() { p.update(func() { p.calls++ }) }
-
-func (p *part) noteLasting(call string) {
-	p.update(func() { p.lastingCall = cmp.Or(p.lastingCall, call) })
-}
-
-func (p *part) firstLastingCall() string {
-	p.mutex.Lock()
-	defer p.mutex.Unlock()
-	return p.lastingCall
-}
 
 func (p *part) outcome() outcome {
 	p.mutex.Lock()

@@ -27,6 +27,7 @@ type runBegin struct {
 	Key         string     `json:"key,omitzero"`
 	KeyAt       string     `json:"keyAt,omitzero"`
 	Protocol    string     `json:"protocol,omitzero"`
+	Attempts    int        `json:"attempts,omitzero"`
 	Calls       []target   `json:"calls,omitzero"`
 	Past        string     `json:"past,omitzero"`
 	Joins       *ownTicket `json:"joins,omitzero"`
@@ -47,9 +48,9 @@ type runAnswer struct {
 	Next, Transaction, Run, Ticket string
 	Tickets                        []callTicket
 
-	Outcome, Value, Reason, Detail, Past, Once string
-	IsRepeat, IsOwn, Retryable, MayOverlap     bool
-	AfterMs                                    int64
+	Outcome, Value, Reason, Detail, Past   string
+	IsRepeat, IsOwn, Retryable, MayOverlap bool
+	AfterMs                                int64
 }
 
 type reportedAnswer struct {
@@ -70,16 +71,16 @@ type reportedCall struct {
 }
 
 type runReport struct {
-	Run       string          `json:"run"`
-	LeftMs    int64           `json:"leftMs"`
-	Calls     []reportedCall  `json:"calls,omitzero"`
-	Unused    []string        `json:"unused,omitzero"`
-	Failure   string          `json:"failure,omitzero"`
-	IsClosing bool            `json:"isClosing,omitzero"`
-	Threw     string          `json:"threw,omitzero"`
-	Response  *reportedAnswer `json:"response,omitzero"`
-	Once      string          `json:"once,omitzero"`
-	Value     string          `json:"value,omitzero"`
+	Run         string          `json:"run"`
+	LeftMs      int64           `json:"leftMs"`
+	Calls       []reportedCall  `json:"calls,omitzero"`
+	Unused      []string        `json:"unused,omitzero"`
+	Failure     string          `json:"failure,omitzero"`
+	IsClosing   bool            `json:"isClosing,omitzero"`
+	Threw       string          `json:"threw,omitzero"`
+	Response    *reportedAnswer `json:"response,omitzero"`
+	IsUnstarted bool            `json:"isUnstarted,omitzero"`
+	Value       string          `json:"value,omitzero"`
 }
 
 func (r runReport) mayCommit() bool { return r.Failure == "" && r.Threw == "" }
@@ -178,7 +179,7 @@ func (r *run) report(of *part) runReport {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	r.isOver = true
-	report := runReport{Run: r.state, LeftMs: r.leftMs(), Calls: slices.Clone(r.calls), Once: of.firstLastingCall()}
+	report := runReport{Run: r.state, LeftMs: r.leftMs(), Calls: slices.Clone(r.calls)}
 	for _, each := range r.spare {
 		report.Unused = append(report.Unused, each.Ticket)
 	}

@@ -12,14 +12,12 @@ const (
 
 // A scope is what a context knows of its request.
 type scope struct {
-	context string // The value of Nemcon-Context for its calls.
-	part    *part  // It is nil without a ticket.
-	beside  *part  // The part of the request that has called Outside, if there is one.
-	// callPorts are the sidecar's --call ports, which its proxy names in each request.
-	callPorts []string
-	cancel    context.CancelCauseFunc // It ends the context of the part's work.
-	readOnly  *readOnlyCall           // It is nil unless the request is such a call.
-	origin    origin
+	context  string                  // The value of Nemcon-Context for its calls.
+	part     *part                   // It is nil without a ticket.
+	beside   *part                   // The part of the request that has called Outside, if there is one.
+	cancel   context.CancelCauseFunc // It ends the context of the part's work.
+	readOnly *readOnlyCall           // It is nil unless the request is such a call.
+	origin   origin
 }
 
 type scopeKey struct{}

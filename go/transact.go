@@ -44,6 +44,12 @@ func WithKeyAt(participant string) TransactOption {
 	return func(t *transaction) { t.begin.KeyAt = participant }
 }
 
+// WithAttempts lets the work run up to so many times, after a conflict or a restart of nemcon. It promises that the work
+// can be repeated: no rollback reaches its variables, a stream that it has read, or a call to another provider.
+func WithAttempts(most int) TransactOption {
+	return func(t *transaction) { t.begin.Attempts = most }
+}
+
 // WithTimeout limits all runs together. The default is 10 seconds, and an earlier deadline of the context counts too.
 func WithTimeout(timeout time.Duration) TransactOption {
 	return func(t *transaction) { t.timeout = timeout }
@@ -55,7 +61,7 @@ func WithProtocol(name string) TransactOption {
 }
 
 // Transact runs work in a transaction over db and all services that it calls by [Calls] or [Transport], and commits.
-// It runs work again after a conflict. The database is from [Enlist], or nil if the work has none.
+// The work runs once, unless [WithAttempts] allows more. The database is from [Enlist], or nil if the work has none.
 //
 // If work returns an error or panics, the transaction aborts. The result is nil only after a commit. It is the error of
 // work if that has caused the abort, and otherwise a [*Failure].
@@ -107,7 +113,7 @@ type transaction struct {
 type storedWork func(ctx context.Context) (value string, err error)
 
 func transactionOf(db *sql.DB, work any, options []TransactOption) *transaction {
-	t := &transaction{site: reflect.ValueOf(work).Pointer(), begin: runBegin{Process: process}, timeout: defaultTimeout}
+	t := &transaction{site: reflect.ValueOf(work).Pointer(), begin: runBegin{Process: process, Attempts: 1}, timeout: defaultTimeout}
 	if db != nil {
 		t.db = databaseOf(db)
 		t.begin.Participant = t.db.participant
@@ -156,6 +162,8 @@ func (t *transaction) mistake(ctx context.Context) *Failure {
 	case t.db != nil && t.begin.Participant == "":
 		return misconfigured("The participant of this database is not known. Give Enlist the option " +
 			"nemcon.WithParticipant, or set NEMCON_PARTICIPANT.")
+	case t.begin.Attempts < 1:
+		return refusal("WithAttempts takes a number of at least 1.")
 	case t.hasKey && t.begin.Key == "":
 		return refusal("The key is empty. Give the transaction one, or leave WithKey out.")
 	}
@@ -188,6 +196,7 @@ func (t *transaction) runOnce(ctx context.Context, r *run, work storedWork) (end
 		return opened, errorAfter(opened, nil, nil)
 	}
 	own := joinOwn(ctx, t.db, opened.Ticket, r)
+	isUnstarted := own.outcome().failure != nil
 	// A panic leaves these as they are.
 	threw, value, workErr := "panic", "", error(nil)
 	var early func() (runAnswer, *Failure)
@@ -200,13 +209,13 @@ func (t *transaction) runOnce(ctx context.Context, r *run, work storedWork) (end
 		if threw == "" && own.outcome().isRollbackOnly {
 			threw = "SetRollbackOnly"
 		}
-		report.Threw, report.Value = threw, value
+		report.Threw, report.Value, report.IsUnstarted = threw, value, isUnstarted
 		t.expect(report.Calls)
 		ending = endOf(ctx, own, opened.Transaction, report, early)
 		own.decide(ending)
 		err = errorAfter(ending, workErr, own.outcome().failure)
 	}()
-	if own.outcome().failure == nil {
+	if !isUnstarted {
 		within, end := withPart(ctx, &scope{context: unproxied, part: own})
 		defer end()
 		value, workErr = work(within)

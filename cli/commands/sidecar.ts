@@ -6,7 +6,7 @@ import { isUrl, splitAddress } from "../../runtime/base/values/index.ts";
 import { hasDatabase, loadSidecarConfig, type ParticipantConfig } from "../../runtime/host/config/index.ts";
 import { usage } from "../../runtime/base/errors/index.ts";
 import { proxyDefaults, readProxy, type ProxyFlags } from "../../sidecar/proxy/options.ts";
-import { bytes, milliseconds, requestsAtOnce } from "../arguments.ts";
+import { attempts, bytes, milliseconds, requestsAtOnce } from "../arguments.ts";
 import { allSourcesOf, configFrom, withConfigOptions } from "../serve.ts";
 import { withExamples, type Shell } from "../shell.ts";
 import { readSubscriptions } from "../sidecar/subscription.ts";
@@ -92,6 +92,11 @@ export function define(command: Command, shell: Shell): void {
       "--atomic-timeout-ms <ms>",
       `the time for an atomic request, with its wait and its reruns (default: ${proxyDefaults.timeoutMs})`,
       milliseconds(1, 3_600_000),
+    )
+    .option(
+      "--atomic-attempts <number>",
+      "how often the application may get one request after conflicts; raise it only if its handlers can be repeated (default: 1)",
+      attempts,
     )
     .option(
       "--key-user <header>",

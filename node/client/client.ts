@@ -52,7 +52,6 @@ import { workOf } from "./submit/work.ts";
 const DEFAULT_TIMEOUT_MS = 10_000;
 const IN_FLIGHT = 1_024;
 const PAGE = 500;
-const OF_BATCH = { reruns: { isWanted: () => false, obstacle: async () => null, isAlwaysRepeated: true } };
 
 /** The network and the clock of a client; a simulated cluster has its own. */
 export interface Surroundings {
@@ -208,22 +207,17 @@ export class ConnectedClient {
     checkFunction(work, "The transaction's callback");
     checkOptionsOf.transact(options);
     const deadline = this.deadline(options, traceContext);
-    const { admission, reruns, defaultKeyAt } = portIn(options);
+    const { admission, reruns } = portIn(options);
     if (admission !== undefined) await admission.enter(deadline);
     const run = async (earlier: Earlier) => {
       const { transaction, began, before } = await this.beginWithin(deadline, options, deadline, earlier);
       // A service's work must not run beside the run that holds its key.
-      if (before?.kind === "aborted" && defaultKeyAt !== undefined) return { outcome: before, began, wasLost: false };
+      if (before?.kind === "aborted" && reruns !== undefined)
+        return { outcome: before, began, wasLost: false, isUnstarted: true };
       const { used } = transaction;
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
-      const own: TransactRun = { transactionId: transaction.id, isOver: false, once: null };
-      const outcome = await runOnce(transaction, work, own);
-      return {
-        outcome,
-        began,
-        wasLost: transaction.wasLost,
-        obstacle: async () => (await transaction.rerunObstacle()) ?? own.once,
-      };
+      const outcome = await runOnce(transaction, work, { transactionId: transaction.id, isOver: false });
+      return { outcome, began, wasLost: transaction.wasLost };
     };
     const runInTime = async (earlier: Earlier) => {
       try {
@@ -340,7 +334,7 @@ export class ConnectedClient {
     checkName(options.at, "The option at, the participant with the topic,");
     checkName(options.as, "The option as, the name of the consumer,");
     checkFunction(handler, "The message handler");
-    const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, withPort(within, OF_BATCH));
+    const transact: ConsumerPorts["transact"] = (work, within) => this.transact(work, within);
     await new Consumer({ coordinators, time, connectMs, closed, transact, bodyOf }, topic, options, handler).run();
   }
 

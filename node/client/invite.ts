@@ -43,7 +43,7 @@ export interface FetchPorts {
   readonly cancel: AbortController;
   /** As `Proofs.check`. */
   check<Answer extends CallAnswer>(origin: string, probe: () => Promise<Answer>): Promise<Answer | null>;
-  noteAnswer(answer: CallAnswer): void;
+  noteAnswer(): void;
 }
 
 /** @throws TypeError as `fetch` would, or INVALID_REQUEST, but before a ticket is taken, so that the transaction can go on */
@@ -111,7 +111,7 @@ export async function fetchWith(
   request.headers.set(TICKET_HEADER, ticket);
   const answer = noProof ?? (await send(request, { method: request.method, body }));
   const { response, status, failure } = answer;
-  ports.noteAnswer(answer);
+  ports.noteAnswer();
   const counted = countedStatus(answer);
   if (noProof === null && (counted < 300 || (accepted.includes(counted) && failure === undefined))) return response;
   if (counted !== status) throw new FailedCall(refusalOf(call, answer), { cause: response });

@@ -75,7 +75,10 @@ export interface BeginOptions extends CallOptions {
 }
 
 export interface TransactOptions extends BeginOptions {
-  /** The largest number of times that `work` runs. Default: no limit but the timeout. */
+  /**
+   * The largest number of times that `work` runs. Default: 1 for a service's `transact` and `atomic`, where a higher number
+   * promises that the work can be repeated. The client's own `transact` has no limit but the timeout.
+   */
   readonly attempts?: number;
   /** Whether `work` runs again after a CONFLICT. Default true. */
   readonly retryConflicts?: boolean;

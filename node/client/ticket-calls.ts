@@ -60,10 +60,6 @@ export class TicketCalls {
   /** The tickets that came with the begin, and that no call has taken. */
   readonly unusedTickets: BroughtTicket[];
   readonly overlaps: Overlaps;
-  /** The requests of `fetch` that have been sent. */
-  readonly fetches: Promise<unknown>[] = [];
-  /** What a callee of `fetch` has done that no rollback undoes; null: nothing. */
-  once: string | null = null;
   private readonly context: TicketContext;
   private readonly transaction: CallingTransaction;
   /** The step of the latest `fetch`, as the header Nemcon-Call names it. */
@@ -102,16 +98,10 @@ export class TicketCalls {
       deadline,
       cancel,
       check: async (origin, send) => (probe ? proofs.check(participant, origin, ticket, send) : null),
-      noteAnswer: (answer) => {
-        this.once ??= answer.once ?? null;
-        enlisted?.noteAnswer(request.request.method, answer);
-      },
+      noteAnswer: () => enlisted?.noteCall(request.request.method),
     });
-    const call = (ticket: string): Promise<Response> => {
-      const answered = fetchWith(ticket, request, portsFor(ticket));
-      this.fetches.push(answered);
-      return answered.finally(() => this.transaction.limitResponse(participant, cancel));
-    };
+    const call = (ticket: string): Promise<Response> =>
+      fetchWith(ticket, request, portsFor(ticket)).finally(() => this.transaction.limitResponse(participant, cancel));
     return this.start(participant, call, options);
   }
 

@@ -1,8 +1,14 @@
 /** Runs a function in a transaction, and again from its start if the transaction aborted for a temporary reason. */
 
 import { isError } from "../../runtime/base/errors/index.ts";
-import { announced, parseJsonForProgram, type RerunRules, type TransactRun } from "../../runtime/base/values/index.ts";
-import { afterAbort, mayRunAgain, NO_RUNS, unknown } from "../../runtime/api/index.ts";
+import {
+  announced,
+  ATTEMPTS_OPTION,
+  parseJsonForProgram,
+  type RerunRules,
+  type TransactRun,
+} from "../../runtime/base/values/index.ts";
+import { afterAbort, NO_RUNS, unknown } from "../../runtime/api/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -76,15 +82,15 @@ export interface Attempt<T> {
   readonly began: number;
   /** Whether the connection was lost during a statement. The whole work may then run again. */
   readonly wasLost: boolean;
-  /** As `RerunRules.obstacle`, for the calls that the client itself has made. */
-  readonly obstacle?: () => Promise<string | null>;
+  /** Whether it has ended at its begin, so that the work was not called. */
+  readonly isUnstarted?: boolean;
 }
 
 type Run<T> = (earlier: Earlier) => Promise<Attempt<T> | null>;
 
 export interface Repetition {
   readonly reruns?: RerunRules | undefined;
-  /** Default: no limit but the timeout. */
+  /** Default: 1 with `reruns`, and otherwise no limit but the timeout. */
   readonly attempts?: number;
   /** Default true. */
   readonly retryConflicts?: boolean;
@@ -102,7 +108,9 @@ export interface Repetition {
  * @param run runs one attempt; null: the time was over before it could commit
  */
 export async function repeat<T>(run: Run<T>, repetition: Repetition): Promise<Transacted<T>> {
-  const { attempts = Number.POSITIVE_INFINITY, retryConflicts = true, withdraw, pause, reruns: rules } = repetition;
+  const { retryConflicts = true, withdraw, pause, reruns: rules } = repetition;
+  const most = repetition.attempts ?? (rules === undefined ? Number.POSITIVE_INFINITY : 1);
+  const attempts = { most, option: rules === undefined ? ATTEMPTS_OPTION : rules.option };
   let past = NO_RUNS;
   let last: Transacted<T> = unknown(null, "there was no time to begin a transaction");
   for (;;) {
@@ -110,13 +118,12 @@ export async function repeat<T>(run: Run<T>, repetition: Repetition): Promise<Tr
     if (ran === null) return last;
     const { outcome, began, wasLost } = ran;
     if (outcome.kind !== "aborted") return outcome;
-    const mayHaveObstacle = mayRunAgain(outcome, wasLost) && rules?.isAlwaysRepeated !== true;
-    const obstacle = mayHaveObstacle ? ((await rules?.obstacle()) ?? (await ran.obstacle?.()) ?? null) : null;
-    const after = afterAbort(past, outcome, { began, wasLost, obstacle, isWanted: rules?.isWanted() === true });
+    const hasWorked = ran.isUnstarted !== true && rules?.hasWorked() !== false;
+    const isWanted = rules?.isWanted() === true;
+    const after = afterAbort(past, outcome, { began, wasLost, hasWorked, isWanted }, attempts);
     const { rerun } = after;
     last = after.outcome;
-    if (rerun === null || rerun.past.runs >= attempts || (outcome.reason === "CONFLICT" && !retryConflicts))
-      return last;
+    if (rerun === null || (outcome.reason === "CONFLICT" && !retryConflicts)) return last;
     if (!rerun.isFree && !withdraw()) return last;
     if (!(await pause(rerun.pauseMs(repetition.random())))) return last;
     past = rerun.past;

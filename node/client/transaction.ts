@@ -111,12 +111,6 @@ export class ClientTransaction {
     return this.over?.kind === "committed" && this.ending === null ? this.over : null;
   }
 
-  /** Waits for the calls under way. @returns what a callee of `fetch` has done that no rollback undoes; null: nothing */
-  async rerunObstacle(): Promise<string | null> {
-    await Promise.allSettled(this.calls.fetches);
-    return this.calls.once;
-  }
-
   /** Whether operations are under way. */
   get isBusy(): boolean {
     return this.running.size > 0;

@@ -14,15 +14,15 @@ use Nemcon\Laravel\Internal\Transaction;
  */
 final class Nemcon
 {
-    public const VERSION = '0.25.0';
+    public const VERSION = '0.26.0';
 
     private function __construct()
     {
     }
 
     /**
-     * Runs the work as one transaction with the named services that it calls, and again after a conflict. Within a
-     * transaction it becomes a part of that one.
+     * Runs the work as one transaction with the named services that it calls. Within a transaction it becomes a part of
+     * that one.
      *
      *     $id = Nemcon::transact(fn () => Order::place($cart)->id, key: "order $cart->id");
      *
@@ -33,6 +33,8 @@ final class Nemcon
      * @param float $timeout the seconds for all runs together
      * @param ?string $protocol the commit protocol, if that is not the coordinator's default
      * @param bool $database false if the work only calls other services
+     * @param int $attempts how often the work may run, as after a conflict. More than once promises that it can be
+     *     repeated
      * @return T only after a commit
      * @throws Failure if anything but the work's own exception has kept it from committing
      */
@@ -43,8 +45,10 @@ final class Nemcon
         float $timeout = 10,
         ?string $protocol = null,
         bool $database = true,
+        int $attempts = 1,
     ): mixed {
         $fields = ['key' => $key, 'keyAt' => $keyAt, 'protocol' => $protocol];
+        $fields['attempts'] = $attempts === 1 ? null : $attempts;
         return (new Transaction($work(...), $fields, Server::now() + $timeout))->perform($database);
     }
 

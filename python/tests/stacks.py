@@ -137,10 +137,11 @@ class Stack:
             threading.Thread(target=run, daemon=True).start()
         return result
 
-    def atomic(self, work: Handler) -> Any:
+    def atomic(self, work: Handler, attempts: int = 1000) -> Any:
         if self.is_async:
-            return sqlalchemy.util.await_only(self.service.atomic_async(lambda: sqlalchemy.util.greenlet_spawn(work)))
-        return self.service.atomic(work)
+            running = self.service.atomic_async(lambda: sqlalchemy.util.greenlet_spawn(work), attempts=attempts)
+            return sqlalchemy.util.await_only(running)
+        return self.service.atomic(work, attempts=attempts)
 
     def wait(self, event: threading.Event) -> None:
         if self.is_async and threading.current_thread() is not threading.main_thread():

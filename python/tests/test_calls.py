@@ -202,7 +202,7 @@ def abort_of(gateway: Gateway, work: Callable[[], object], **options: Any) -> ne
             work()
 
     with pytest.raises(nemcon.NemconError) as raised:
-        gateway.service.atomic(careless, **options)
+        gateway.service.atomic(careless, attempts=1000, **options)
     assert sold() == []
     return raised.value
 
@@ -383,7 +383,7 @@ def test_a_proof_is_shared_and_ends_when_nobody_joins(gateway: Gateway, monkeypa
 def test_a_client_may_try_again_after_a_probe_has_met_an_obstacle(gateway: Gateway, get: Get, status: int) -> None:
     drop_proofs()
     gateway.probe_refusals = [status]
-    gateway.service.atomic(lambda: get(f"{gateway.stock}/a") == status and get(f"{gateway.stock}/a"))
+    gateway.service.atomic(lambda: get(f"{gateway.stock}/a") == status and get(f"{gateway.stock}/a"), attempts=1000)
     assert sold() == ["a"]
 
 
@@ -434,45 +434,17 @@ def conflict_after(gateway: Gateway, step: Callable[[], object]) -> Callable[[],
     return work
 
 
-@each_client
-def test_work_that_has_posted_elsewhere_does_not_run_again(gateway: Gateway, get: Get) -> None:
-    abort = abort_of(gateway, conflict_after(gateway, lambda: get(f"{gateway.elsewhere}/secret")))
-    assert (abort.reason, abort.retryable, gateway.elsewhere_calls) == ("CONFLICT", False, ["POST"])
-    assert (f"POST {gateway.elsewhere}" in abort.detail, "secret" in abort.detail) == (True, False)
-    gateway.service.atomic(conflict_after(gateway, nemcon.outside()(lambda: get(gateway.elsewhere))))
+def test_work_runs_once_unless_it_has_more_attempts(gateway: Gateway) -> None:
+    def charge() -> Callable[[], None]:
+        return conflict_after(gateway, lambda: by_requests(gateway.elsewhere))
+
+    with pytest.raises(nemcon.TransactionAborted, match="set the option attempts") as aborted:
+        gateway.service.atomic(charge())
+    assert (aborted.value.reason, aborted.value.retryable, gateway.elsewhere_calls) == ("CONFLICT", True, ["POST"])
+    gateway.service.atomic(charge(), attempts=2)
     assert gateway.elsewhere_calls == ["POST", "POST"]
-
-
-@pytest.mark.parametrize("get", [by_http_client, by_aiohttp, by_tornado, by_pycurl, partial(by_requests, method="GET")])
-def test_work_that_has_only_read_elsewhere_runs_again(gateway: Gateway, get: Get) -> None:
-    gateway.service.atomic(conflict_after(gateway, lambda: get(f"{gateway.elsewhere}/")))
-    assert gateway.elsewhere_calls == ["GET", "GET"]
-
-
-@pytest.mark.parametrize("loser", ["caller", "callee"])
-def test_a_callee_that_has_posted_elsewhere_tells_its_caller(gateway: Gateway, stack: Stack, loser: str) -> None:
-    def handler() -> None:
-        call_from(stack, gateway.elsewhere)
-        if loser == "callee":
-            stack.auto("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
-
-    name_services({stack.url: "stock"})
-    abort = abort_of(gateway, conflict_after(gateway, lambda: by_requests(stack.request(handler).full_url)))
-    assert (abort.reason, abort.retryable, gateway.elsewhere_calls) == ("CONFLICT", False, ["POST"])
-    assert gateway.elsewhere in abort.detail
-
-
-def test_a_call_port_of_the_proxy_joins(gateway: Gateway, any_stack: Stack) -> None:
-    def once_with(ports: str) -> Any:
-        def call(ticket: str) -> Any:
-            url = any_stack.request(lambda: call_from(any_stack, gateway.elsewhere)).full_url
-            with urlopen(Request(url, b"", {"Nemcon-Ticket": ticket, "Nemcon-Call-Ports": ports})) as response:
-                return response.headers["Nemcon-Once"]
-
-        return nemcon.transact(lambda tx: tx.on("stock").invite(call))
-
-    assert once_with("1") == f"POST {gateway.elsewhere}"
-    assert once_with(f"1, {gateway.elsewhere.rpartition(':')[2]}") is None
+    with pytest.raises(nemcon.NemconError, match="attempts is a whole number"):
+        gateway.service.atomic(charge(), attempts=0)
 
 
 @pytest.mark.parametrize("is_nested", [False, True])
@@ -544,7 +516,7 @@ def test_a_client_that_retries_commits_once_and_an_outage_has_three_reruns(gatew
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (False, 8)
     assert (abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).retryable, len(gateway.refusals)) == (True, 7)
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (True, 3)
-    assert (gateway.service.atomic(retrying), sold()) == (200, ["a"])
+    assert (gateway.service.atomic(retrying, attempts=1000), sold()) == (200, ["a"])
 
 
 @any_client
@@ -557,7 +529,7 @@ def test_a_repeat_of_a_call_that_has_written_runs_the_work_again(gateway: Gatewa
 
     runs: list[int] = []
     gateway.statuses = [status]
-    gateway.service.atomic(work)
+    gateway.service.atomic(work, attempts=1000)
     assert (runs, sold()) == ([status, 200], ["a"])
 
 

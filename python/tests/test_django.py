@@ -178,32 +178,6 @@ class Line(models.Model):  # type: ignore[misc]
         app_label, db_table = "stock", "sale_line"
 
 
-@pytest.mark.parametrize("way", ["older", "older in bulk", "loaded", "refreshed"])
-def test_a_run_that_has_saved_an_older_object_is_not_repeated(way: str) -> None:
-    site = started("wsgi")
-    site.configure()
-    admin.execute(f"{sell('a')}; {sell('aa')}; INSERT INTO sale_line VALUES (NULL, 1)")
-    conflicts = ["DO $$ BEGIN RAISE serialization_failure; END $$"]
-    older = Line.objects.get()
-
-    def work() -> None:
-        line = Line.objects.get() if way == "loaded" else older
-        if way == "refreshed":
-            line.refresh_from_db()
-        line.sale = (line.sale or "") + "a"
-        Line.objects.bulk_update([line], ["sale"]) if way == "older in bulk" else line.save()
-        if conflicts:
-            site.auto(conflicts.pop())
-
-    is_older = way.startswith("older")
-    with pytest.raises(nemcon.TransactionAborted, match="object of Line") if is_older else nullcontext():
-        site.atomic(work)
-    with admin.transaction():
-        admin.execute("LOCK sale_line")
-        saved = admin.execute("SELECT sale FROM sale_line").fetchone()
-    assert (saved, sold()) == ((None if is_older else "a",), ["a", "aa"])
-
-
 @pytest.mark.parametrize("application", [get_wsgi_application, get_asgi_application])
 def test_a_probe_is_answered_before_other_middleware_refuses_it(application: Any) -> None:
     usual = ["django.middleware.security.SecurityMiddleware", "django.middleware.csrf.CsrfViewMiddleware"]

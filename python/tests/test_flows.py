@@ -114,7 +114,7 @@ def test_an_async_caller_shares_the_session_of_its_calls(async_api: Alchemy) -> 
         await asyncio.to_thread(tx.on("stock").fetch, async_api.request(partial(async_api.auto, COPY_SALES)))
 
     runs: list[str] = []
-    async_api.call(lambda: await_only(async_api.service.transact_async(work, shared=["stock"])))
+    async_api.call(lambda: await_only(async_api.service.transact_async(work, shared=["stock"], attempts=1000)))
     assert (len(runs), sold()) == (1, ["a", "a+"])
 
 

@@ -137,7 +137,7 @@ def test_a_call_follows_its_transaction_and_a_conflict_is_retried(shop: Shop, st
     with pytest.raises(Regret):
         shop.caller.atomic(lambda: regret(shop.call(style, b"a")))
     shop.steps = [lambda _: shop.stack.auto("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")]
-    assert shop.caller.atomic(lambda: shop.call(style, b"b")) == b"b"
+    assert shop.caller.atomic(lambda: shop.call(style, b"b"), attempts=2) == b"b"
     shop.steps = [regret]
     with pytest.raises(nemcon.TransactionAborted, match="answered UNKNOWN"):
         shop.caller.atomic(lambda: code_of(lambda: shop.call(style, b"c")))
@@ -178,20 +178,6 @@ def test_a_server_proves_that_it_joins_before_it_gets_a_message(shop: Shop, styl
     with pytest.raises(nemcon.TransactionAborted, match="did not prove"):
         shop.caller.atomic(lambda: shop.call(style, b"a"))
     assert (shop.caller.atomic(lambda: shop.call(style, b"b")), sold()) == (b"b", ["b"])
-
-
-@pytest.mark.parametrize("style", ["blocking", "future", "aio"])
-def test_a_callee_that_has_called_elsewhere_is_not_run_again(shop: Shop, style: str) -> None:
-    def work() -> None:
-        shop.steps = [lambda _: urlopen(elsewhere, b"charge").close()]
-        shop.call(style, b"a")
-        with shop.engine.begin() as connection:
-            connection.exec_driver_sql("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")
-
-    elsewhere = serve_wsgi(lambda _, start: start("200 OK", []) and [])
-    with pytest.raises(nemcon.TransactionAborted, match=f"CONFLICT.*POST {elsewhere}"):
-        shop.caller.atomic(work)
-    assert sold() == []
 
 
 def test_only_the_codes_of_a_4xx_prepare(shop: Shop) -> None:
@@ -290,4 +276,4 @@ def test_a_retry_policy_commits_once(shop: Shop, shared: list[str]) -> None:
 
 def test_a_call_to_another_service_at_a_named_port_is_refused(shop: Shop) -> None:
     with pytest.raises(nemcon.NemconError, match=r"my\.shop\.Shop/Sell would commit alone"):
-        shop.caller.atomic(lambda: shop.channel.unary_unary("/my.shop.Shop/Sell")(b"a"))
+        shop.caller.atomic(lambda: shop.channel.unary_unary("/my.shop.Shop/Sell")(b"a"), attempts=1000)

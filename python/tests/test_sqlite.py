@@ -158,7 +158,7 @@ def test_a_caller_runs_again_after_its_busy_timeout() -> None:
             writer.execute("BEGIN IMMEDIATE") if len(runs) == 1 else writer.rollback()
 
         event.listen(stack.engine, "engine_connect", block_once)
-        stack.service.atomic(lambda: stack.auto(sell(len(runs) > 1)), timeout_s=NEVER_S)
+        stack.service.atomic(lambda: stack.auto(sell(len(runs) > 1)), timeout_s=NEVER_S, attempts=1000)
     assert stack.sold() == ["True"]
 
 

@@ -4,21 +4,24 @@
 # change: a request with the header Nemcon-Ticket joins by itself. The calls below also work without a ticket.
 module Nemcon
   class << self
-    # Runs the block as one transaction with the named services that it calls, and again after a conflict. Within a
-    # transaction it becomes a part of that one.
+    # Runs the block as one transaction with the named services that it calls. Within a transaction it becomes a part
+    # of that one.
     #
     # @example
     #   Nemcon.transact(key: "order #{id}") { Order.create!(id: id).reserve!.id }
     # @param key [String, nil] makes the block take effect once. Its value then has to be plain data, and returns as
     #   from JSON
     # @param key_at [String, nil] the participant that stores the key, if that is not the application's own
+    # @param attempts [Integer] how often the block may run, as after a conflict. More than once promises that it can be
+    #   repeated
     # @param timeout [Numeric] the seconds for all runs together
     # @param protocol [String, nil] the commit protocol, if that is not the coordinator's default
     # @param database [Boolean] false if the block only calls other services
     # @raise [Failure] if anything but the block's own exception has kept it from committing
     # @return [Object] the block's value, and only after a commit
-    def transact(key: nil, key_at: nil, timeout: 10, protocol: nil, database: true, &work)
-      Transaction.new(key: key, key_at: key_at, timeout: timeout, protocol: protocol, database: database, &work).perform
+    def transact(key: nil, key_at: nil, attempts: 1, timeout: 10, protocol: nil, database: true, &work)
+      fields = { key: key&.to_s, keyAt: key_at&.to_s, attempts: (attempts unless attempts == 1), protocol: protocol&.to_s }
+      Transaction.new(fields, timeout: timeout, database: database, &work).perform
     end
 
     # The value for the header Nemcon-Context, which Net::HTTP sends by itself.

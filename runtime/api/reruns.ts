@@ -42,6 +42,8 @@ export function pauseAfterConflictMs(conflicts: number, random: number): number 
 /** The aborted runs of one piece of work. */
 export interface PastRuns {
   readonly runs: number;
+  /** Those in which the work has begun. */
+  readonly worked: number;
   /** When the first one began (`Begun.began`); 0: none has. */
   readonly since: number;
   readonly conflicts: number;
@@ -50,16 +52,23 @@ export interface PastRuns {
   readonly conflict: string | null;
 }
 
-export const NO_RUNS: PastRuns = { runs: 0, since: 0, conflicts: 0, troubles: 0, conflict: null };
+export const NO_RUNS: PastRuns = { runs: 0, worked: 0, since: 0, conflicts: 0, troubles: 0, conflict: null };
 
 export interface AbortedRun {
   readonly began: number;
   /** Whether the connection to the coordinator was lost during a statement. */
   readonly wasLost: boolean;
-  /** What the run has done that no rollback undoes; null: nothing. */
-  readonly obstacle: string | null;
+  /** false: it has ended before any of the work ran, and so takes none of the attempts. */
+  readonly hasWorked: boolean;
   /** Whether the application would have tried again after an outage of a callee or a database. */
   readonly isWanted: boolean;
+}
+
+/** How often the work may run. More than once is the application's promise that its work can be repeated. */
+export interface Attempts {
+  readonly most: number;
+  /** How its user sets that number; null: there is no way. */
+  readonly option: string | null;
 }
 
 export interface Rerun {
@@ -70,32 +79,28 @@ export interface Rerun {
   readonly pauseMs: (random: number) => number;
 }
 
-/** Whether anyone might run the work again, be it the caller's own client. */
-export function mayRunAgain(outcome: Aborted, wasLost: boolean): boolean {
-  return outcome.retryable || outcome.isOverloaded === true || wasLost || shouldRetry(outcome.reason);
-}
-
 /** @returns the outcome to report if no further run follows, and the rerun; null: there is none */
 export function afterAbort(
   before: PastRuns,
   aborted: Aborted,
-  { began, wasLost, obstacle, isWanted }: AbortedRun,
+  { began, wasLost, hasWorked, isWanted }: AbortedRun,
+  attempts: Attempts,
 ): { readonly outcome: Aborted; readonly rerun: Rerun | null } {
   const { reason } = aborted;
   const isConflict = reason === "CONFLICT";
   const past = {
     runs: before.runs + 1,
+    worked: before.worked + (hasWorked ? 1 : 0),
     since: before.since === 0 ? began : before.since,
     conflicts: before.conflicts + (isConflict ? 1 : 0),
     troubles: before.troubles + (isConflict ? 0 : 1),
     conflict: isConflict ? aborted.detail : before.conflict,
   };
-  if (obstacle && mayRunAgain(aborted, wasLost))
-    return { outcome: withEarlierRuns(withoutRetry(aborted, obstacle), past), rerun: null };
   const outcome = withEarlierRuns(aborted, past);
   const isForCall =
     aborted.isUnavailable && !aborted.isOverloaded && before.troubles < MOST_RERUNS_FOR_CALLS && isWanted;
   if (!isConflict && !wasLost && !isForCall && !shouldRetry(reason)) return { outcome, rerun: null };
+  if (past.worked >= attempts.most) return { outcome: withRemedy(outcome, attempts), rerun: null };
   const rerun: Rerun = {
     past,
     // Waiting for an earlier request with the same key is no sign of overload, either.
@@ -113,13 +118,10 @@ function withEarlierRuns(last: Aborted, { runs, conflict }: PastRuns): Aborted {
   return { ...last, detail: `${asSentence(last.detail)} The transaction ran ${runs} times${cause}`.trim() };
 }
 
-/** The caller must not retry either, so nothing of the abort may say that it is passing. */
-function withoutRetry(aborted: Aborted, obstacle: string): Aborted {
-  const { isOverloaded: _overloaded, isUnavailable: _unavailable, ...outcome } = aborted;
-  const remedy =
-    "Put an effect into afterCommit, a call that may be repeated into outside, and load objects within the work.";
-  const detail = `${asSentence(outcome.detail)} The work does not run again, since no rollback undoes this: ${obstacle}. ${remedy}`;
-  return { ...outcome, detail: detail.trim(), retryable: false };
+function withRemedy(aborted: Aborted, { most, option }: Attempts): Aborted {
+  if (option === null) return aborted;
+  const remedy = most > 1 ? `Raise ${option} for more runs.` : `If the work can be repeated, set ${option}.`;
+  return { ...aborted, detail: `${asSentence(aborted.detail)} ${remedy}`.trim() };
 }
 
 function asSentence(text: string): string {

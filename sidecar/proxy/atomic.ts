@@ -1,4 +1,4 @@
-/** Runs a request of an atomic path as one transaction: it waits at the gate, takes its key, and runs again after a conflict. */
+/** Runs a request of an atomic path as one transaction: it waits at the gate, takes its key, and is delivered. */
 
 import type { ConnectedClient } from "../../node/client/client.ts";
 import type { Client, Outcome, Transaction } from "../../node/client/index.ts";
@@ -166,7 +166,8 @@ export class AtomicRequests {
     };
     const rules: RerunRules = {
       isWanted: () => runs.at(-1)?.ledger.wantsRerun(runs.at(-1)?.answer?.failure) === true,
-      obstacle: () => Promise.all(runs.at(-1)?.calls ?? []).then(() => runs.at(-1)?.ledger.once ?? null),
+      hasWorked: () => runs.at(-1)?.wasSent === true,
+      option: "--atomic-attempts",
     };
     const hidden = withPort({}, { reruns: rules, origin: atomic.origin });
     const outcome = await this.expected.withTickets(
@@ -176,6 +177,7 @@ export class AtomicRequests {
         client.transact(attempt, {
           ...hidden,
           ...timeoutOf(atomic),
+          attempts: this.options.attempts,
           tickets: [participant, ...callees],
           ...(signal !== null && { signal }),
           ...(round !== null && { key: round.key, keyAt: participant }),
@@ -186,7 +188,7 @@ export class AtomicRequests {
     const last = runs.find((run) => run.transaction.id === outcome.transaction);
     if (outcome.kind !== "committed") {
       const failure = {
-        ...failureOfOutcome(outcome, round !== null, last?.ledger.once ?? null),
+        ...failureOfOutcome(outcome, round !== null),
         ...causeOfOutage(outcome),
       };
       const answer = this.refuse(atomic, failure, outcome.kind === "aborted" ? (last ?? null) : null);

@@ -90,7 +90,7 @@ export class Calls {
   /** The call may belong to any open request, which may swallow the refusal. */
   private refuseStray(call: IncomingMessage, response: ServerResponse, refused: WholeResponse): void {
     const why = `The call ${this.nameOf(call)} had no known context.`;
-    this.log.error(`${why} It is refused, and all open requests run again. ${ADVICE}`);
+    this.log.error(`${why} It is refused, and all open requests abort. ${ADVICE}`);
     for (const run of this.runs.open.values()) {
       run.failure ??= new FailedCall(`${ACCIDENT} ${why}`);
       run.hasMetStrayCall = true;

@@ -16,7 +16,7 @@ export const PSEUDONYM = "nemcon";
 
 /** The headers of one connection, and nemcon's own. CGI reads Nemcon_Ticket as Nemcon-Ticket, so all such spellings count. */
 const NEVER_PASSED =
-  "connection|keep-alive|proxy-connection|http2-settings|te|trailer|upgrade|expect|nemcon[^a-z](?:ticket|context|call|call[^a-z]ports|accept|failure|rollback|once|library|connections)";
+  "connection|keep-alive|proxy-connection|http2-settings|te|trailer|upgrade|expect|nemcon[^a-z](?:ticket|context|call|accept|failure|rollback|library|connections)";
 const droppedWith = (names: string): RegExp => new RegExp(`^(?:${NEVER_PASSED}|${names})$`, "i");
 const OF_REQUEST = droppedWith("baggage|x-forwarded-for");
 const OF_CALL = droppedWith("baggage|host");

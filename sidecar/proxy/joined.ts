@@ -17,7 +17,6 @@ import {
   ACCEPT_HEADER,
   acceptedIn,
   CALL_HEADER,
-  ONCE_HEADER,
   progressIn,
   ROLLBACK_HEADER,
 } from "../../runtime/base/values/index.ts";
@@ -51,7 +50,7 @@ export async function answerJoined(
   };
   try {
     const answer = await client.join(ticket, work);
-    return withFactsOf(begun[0], withHeader(answer, ROLLBACK_HEADER, answer.rollback));
+    return withTransaction(withHeader(answer, ROLLBACK_HEADER, answer.rollback), begun[0]?.transaction.id ?? "");
   } catch (thrown) {
     const [run] = begun;
     const failure = failureOfError(thrown);
@@ -64,14 +63,9 @@ export async function answerJoined(
     const replaced = responseTo(isAborted && failure.reason === "NOT_ACTIVE" ? { ...failure, status: 500 } : failure);
     const response = own ?? (run?.unanswered ? responseWithout(run.unanswered) : replaced);
     // A sender whose ticket was not checked may be a stranger.
-    await Promise.all(run?.calls ?? []);
     return withFailure(
-      withFactsOf(run, response),
+      withTransaction(response, run?.transaction.id ?? ""),
       `${failure.reason} ${run === undefined ? "The ticket could not be checked." : detail}`,
     );
   }
-}
-
-function withFactsOf(run: Run | undefined, response: WholeResponse): WholeResponse {
-  return withTransaction(withHeader(response, ONCE_HEADER, run?.ledger.once), run?.transaction.id ?? "");
 }

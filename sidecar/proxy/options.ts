@@ -30,6 +30,8 @@ export interface ProxyOptions {
   /** The longest body of a request, a response or a call in a transaction. */
   readonly maxBytes: number;
   readonly timeoutMs: number;
+  /** How often the application may get one request. */
+  readonly attempts: number;
 }
 
 export interface ProxyFlags {
@@ -43,6 +45,7 @@ export interface ProxyFlags {
   readonly keyUser?: string;
   readonly atomicAtOnce?: number;
   readonly atomicTimeoutMs?: number;
+  readonly atomicAttempts?: number;
 }
 
 export const proxyDefaults = {
@@ -66,9 +69,10 @@ export function readProxy({
   keyTenant,
   atomicAtOnce,
   atomicTimeoutMs,
+  atomicAttempts,
 }: ProxyFlags): ProxyOptions | null {
-  if (atomic.length === 0 && (keyUser ?? keyTenant ?? atomicAtOnce ?? atomicTimeoutMs) !== undefined)
-    throw usage("--atomic-at-once, --atomic-timeout-ms, --key-user and --key-tenant need --atomic.");
+  if (atomic.length === 0 && (keyUser ?? keyTenant ?? atomicAtOnce ?? atomicTimeoutMs ?? atomicAttempts) !== undefined)
+    throw usage("--atomic-at-once, --atomic-timeout-ms, --atomic-attempts, --key-user and --key-tenant need --atomic.");
   if (proxy === undefined && (atomic.length + call.length + noProbe.length > 0 || proxyMaxBytes !== undefined))
     throw usage("--atomic, --call, --no-probe and --proxy-max-bytes need --proxy.");
   const exceptions = atomicExcept.map((each) => checkException(each, atomic));
@@ -95,6 +99,7 @@ export function readProxy({
     maxBytes: proxyMaxBytes ?? proxyDefaults.maxBytes,
     atOnce: atomicAtOnce ?? null,
     timeoutMs: atomicTimeoutMs ?? proxyDefaults.timeoutMs,
+    attempts: atomicAttempts ?? 1,
   };
 }
 

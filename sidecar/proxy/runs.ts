@@ -11,7 +11,6 @@ import type { TraceContext } from "../../runtime/base/telemetry/trace-context/in
 import {
   ACCEPT_HEADER,
   CALL_HEADER,
-  CALL_PORTS_HEADER,
   callHeader,
   CallLedger,
   FailedCall,
@@ -63,6 +62,8 @@ export class Run {
   answer: Answer | null = null;
   /** Why there is no answer; null: there is one, or nothing was sent. */
   unanswered: FailedCall | null = null;
+  /** Whether the request was sent to the application. */
+  wasSent = false;
   /** Whether a call without a context has arrived while it was open. */
   hasMetStrayCall = false;
   /** Whether this proxy has begun its transaction, and so knows what becomes of its response. */
@@ -119,11 +120,9 @@ export class Runs {
   private readonly participant: string;
   private readonly client: Client;
   private readonly needsProof: boolean;
-  private readonly callPorts: RawHeaders;
 
-  constructor(application: Upstream, participant: string, client: Client, { callees, unprobed }: ProxyOptions) {
+  constructor(application: Upstream, participant: string, client: Client, { unprobed }: ProxyOptions) {
     this.needsProof = !unprobed.includes(participant);
-    this.callPorts = callees.length === 0 ? [] : [CALL_PORTS_HEADER, callees.map(({ port }) => port).join(", ")];
     this.application = application;
     this.participant = participant;
     this.client = client;
@@ -140,7 +139,6 @@ export class Runs {
     const work = async (ticket: string): Promise<Answer> => {
       if (this.needsProof) await this.prove(run, held, ticket, cancel.signal);
       const answer = await this.exchange(run, held, ticket, cancel.signal);
-      run.ledger.once ??= answer.once ?? null;
       await Promise.all(run.calls);
       if (run.ledger.isUndoneBy(answer, run.budget.accepted) || isRefusal(answer.status))
         throw run.failure ?? run.ledger.explain(failureOfAnswer(APPLICATION, answer));
@@ -194,9 +192,10 @@ export class Runs {
   }
 
   private async exchange(run: Run, held: HeldRequest, ticket: string, signal: AbortSignal): Promise<Answer> {
-    const plain = [...headersForApplication(held.request, run.context), ...this.callPorts];
+    const plain = headersForApplication(held.request, run.context);
     const headers = run.withTicket(plain, ticket, false, run.budget.accepted);
     this.open.set(run.context, run);
+    run.wasSent = true;
     try {
       run.answer = await this.application.exchange(APPLICATION, held, headers, signal);
       return run.answer;

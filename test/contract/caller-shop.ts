@@ -136,7 +136,7 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
   const puppets = await Promise.all(NAMES.map((name) => start(name, new URL(originOf(name)).port)));
 
   const transact = async (steps: string[], options: object = {}, origin = originOf("orders")): Promise<Transacted> => {
-    const body = JSON.stringify({ steps, hasDatabase: true, timeoutMs: 200_000, ...options });
+    const body = JSON.stringify({ steps, attempts: 1_000, hasDatabase: true, timeoutMs: 200_000, ...options });
     const headers = { "Content-Type": "application/json", traceparent: `00-${TRACE_ID}-00f067aa0ba902b7-01` };
     const response = await fetch(`${origin}/transact?token=secret`, { method: "POST", headers, body });
     return { ...((await response.json()) as Transacted), transaction: response.headers.get("Nemcon-Transaction") };

@@ -135,21 +135,21 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     });
   });
 
-  test("it does not after a call that no rollback undoes, unless that was marked as outside", async () => {
-    const [charge, conflicting] = [
-      `CALL ${shop().origins.outside}/charge`,
-      `FIRST CALL ${answering([200], CONFLICT)}/`,
-    ];
-    expect(await outcomeOf([charge, conflicting])).toMatchObject({
+  test("without the option attempts it runs once, and its conflict names that option", async () => {
+    const steps = [add("a"), call("stock", add("b")), "HOOKS", `FIRST CALL ${answering(CONFLICT)}/`];
+    expect(await outcomeOf(steps, { attempts: undefined })).toMatchObject({
       ended: "CONFLICT",
-      detail: saying(`POST ${shop().origins.outside}`),
+      detail: saying("set the option attempts"),
       runs: 1,
+      hooks: "aborted;",
+      items: "",
     });
-    answering([200], CONFLICT);
-    expect(await outcomeOf([`OUTSIDE ${charge}`, conflicting, add("a")])).toMatchObject({
-      ended: "committed",
-      runs: 2,
-    });
+  });
+
+  test("it runs no more often than that option says", async () => {
+    const steps = [add("a"), `CALL ${answering(CONFLICT)}/`];
+    expect(await outcomeOf(steps, { attempts: 3 })).toMatchObject({ ended: "CONFLICT", runs: 3, items: "" });
+    expect(await outcomeOf(steps, { attempts: -1 })).toMatchObject({ ended: "INVALID_REQUEST", runs: 0 });
   });
 
   test("eight orders that meet on two rows in opposite orders all count", async () => {
@@ -210,15 +210,12 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     expect(outcome, outcome.detail).toMatchObject({ ended, items });
   });
 
-  test("a conflict at the end of a chain runs all again, unless the middle has made a lasting call", async () => {
+  test("a conflict at the end of a chain runs all again", async () => {
     const conflicting = `CALL ${answering(CONFLICT)}/`;
     expect(await outcomeOf([add("a"), `FIRST ${call("stock", conflicting)}`])).toMatchObject({
       ended: "committed",
       runs: 2,
     });
-    answering([200], CONFLICT);
-    const middle = call("stock", `CALL ${shop().origins.outside}/`, conflicting);
-    expect(await outcomeOf([`FIRST ${middle}`])).toMatchObject({ ended: "CONFLICT", runs: 1 });
   });
 
   test("a lost answer to the report is asked for again", async () => {

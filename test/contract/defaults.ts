@@ -1,9 +1,6 @@
 /** What a package tells the sender of a ticket, and what it refuses with no option set. */
 
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -16,7 +13,6 @@ import { isMissing } from "../support/database-servers.ts";
 import { eventually } from "../support/processes/processes.ts";
 
 const WRITE = "INSERT INTO orders VALUES (1)";
-const CONFLICT = "DO $$ BEGIN RAISE serialization_failure; END $$";
 const FAILED = { data: null, errors: [{ message: "Sold out." }] };
 
 /** @returns the stack's application with no option set, and one that accepts its one snapshot */
@@ -36,12 +32,6 @@ export function bothOf(build: (folder: string) => Promise<CommandLine>): StartBo
 export function describeDefaults(stack: "rails" | "laravel" | "spring" | "go", startBoth: StartBoth): void {
   describe.skipIf(isMissing("postgres"))(`${stack} with no option set`, () => {
     const [server, coordinator] = [sharedServer("postgres"), sharedCoordinator()];
-    const elsewhere = shared("defaults-elsewhere", async () => {
-      const listener = createServer((_, response) => response.end("{}"));
-      await once(listener.listen(0, "127.0.0.1"), "listening");
-      const { port } = listener.address() as AddressInfo;
-      return { port, origin: `http://127.0.0.1:${port}`, close: () => void listener.close() };
-    });
 
     const participant = `defaults${stack}`;
     const site = shared(participant, async () => {
@@ -77,7 +67,6 @@ export function describeDefaults(stack: "rails" | "laravel" | "spring" | "go", s
         status: response.status,
         failure: header("failure"),
         rollback: header("rollback"),
-        once: header("once"),
       };
     }
 
@@ -97,20 +86,6 @@ export function describeDefaults(stack: "rails" | "laravel" | "spring" | "go", s
         status: 302,
         rollback: "after-call",
       });
-    });
-
-    test("a POST to an address that is no call port forbids a rerun, also if the request then loses a conflict", async () => {
-      const { origin, port } = elsewhere();
-      const call = `CALL ${origin}/secret {}`;
-      const named = `POST ${origin}`;
-      expect(await joined([WRITE])).toMatchObject({ status: 200, once: null });
-      expect(await joined([call], { "Nemcon-Call-Ports": "1" })).toMatchObject({ status: 200, once: named });
-      expect(await joined([call, CONFLICT])).toMatchObject({
-        failure: expect.stringMatching(/^CONFLICT/),
-        once: named,
-      });
-      expect(await joined([call], { "Nemcon-Call-Ports": `1, ${port}` })).toMatchObject({ status: 200, once: null });
-      expect(await joined([`OUTSIDE ${call}`])).toMatchObject({ status: 200, once: null });
     });
 
     test("a GraphQL result with errors is reported as a failure", async () => {

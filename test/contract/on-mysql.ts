@@ -447,7 +447,17 @@ function testCaller(stack: Stack, { server }: Site): void {
     // The application calls itself, which needs this level.
     await server().sql("", "SET GLOBAL transaction_isolation = 'SERIALIZABLE'");
     const database = server().urlOf("caller");
-    const args = ["--parts", "allowed", "--outbox", "outbox", "--atomic", "/", "--atomic-timeout-ms", "60s"];
+    const args = [
+      "--parts",
+      "allowed",
+      "--outbox",
+      "outbox",
+      "--atomic",
+      "/",
+      "--atomic-attempts=1000",
+      "--atomic-timeout-ms",
+      "60s",
+    ];
     const command: CommandLine = [...program, database, String(place.application)];
     [application] = await Promise.all([
       startPuppet(command, group.directory, { NEMCON_URL: at(place.local) }),

@@ -155,7 +155,10 @@ class Actor {
       await this.turns.until(decision?.at);
       if (decision?.text === "aborts") throw new Error(PLANNED_ABORT);
     };
-    const options = { ...(isShared && { shared: [participant] }), ...(caller && { tickets: [participant] }) };
+    const options = {
+      ...(isShared && { shared: [participant] }),
+      ...(caller && { attempts: Infinity, tickets: [participant] }),
+    };
     const outcome = await (caller ?? client).transact(work, options).then(
       (ended) => (ended.kind === "aborted" ? `${ended.reason} ${ended.detail}` : ended.kind),
       (error: Error) => error.message,

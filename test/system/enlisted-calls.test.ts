@@ -153,7 +153,9 @@ describe.skipIf(isMissing("postgres"))("a call of an enlisted service", () => {
     const first = await serviceAt(cluster, "first", { [gateway]: "a" });
     for (const name of ["fetch", "axios", "request"] as const) {
       for (const target of [`${gateway}/${name}/conflict`, `${url}/conflict`])
-        expect(await first.transact(() => clients[name](target)), name).toMatchObject({ kind: "committed" });
+        expect(await first.transact(() => clients[name](target), { attempts: 2 }), name).toMatchObject({
+          kind: "committed",
+        });
       expect(await first.transact(() => clients[name](`${gateway}/${name}/200`))).toMatchObject(
         notJoined("INVALID_REQUEST transact is refused"),
       );

@@ -1,6 +1,6 @@
 /**
- * An accident is a repeated request or a dead worker. Another run usually succeeds, and every client runs a transaction again
- * after a conflict. But a request that kills its worker would do so in each run, so the reruns are counted. Nothing here is durable.
+ * An accident is a repeated request or a dead worker. Another run usually succeeds, so the first ones count as
+ * conflicts. But a request that kills its worker would do so in each run, so the reruns are counted. Nothing here is durable.
  */
 
 import type { Cause } from "../../../protocols/index.ts";

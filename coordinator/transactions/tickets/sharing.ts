@@ -26,13 +26,13 @@ export class SessionSharing {
    * Grants a service's request, unless the participant has named a cause that a shared session would not remove.
    *
    * @param cause the participant's answer to the service's failure. STATEMENT_REFUSED: one call has waited for another
-   * @returns the cause with which this attempt aborts. Every client runs a transaction again after a conflict
+   * @returns the cause with which this attempt aborts. As a conflict, it lets a client try again
    */
   request(open: OpenTransaction, cause: Cause, service: string): Cause {
     const { reason, participant } = cause;
     if (participant === null || (reason !== "NOT_JOINED" && reason !== "STATEMENT_REFUSED")) return cause;
     this.requested.add(open, participant);
-    const detail = `Two calls to ${service} depend on each other, and need one database open. transact runs again with one; a retry over HTTP needs the field since. To save that run, begin with shared: ["${service}"].`;
+    const detail = `Two calls to ${service} depend on each other, and need one database session. In Node and Python, begin with shared: ["${service}"]. A second attempt gets that session by itself; over HTTP it needs the field since.`;
     return { reason: "CONFLICT", detail, participant };
   }
 }

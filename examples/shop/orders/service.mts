@@ -53,8 +53,11 @@ function place({ customer, item, quantity }: Order, key: string) {
       await transaction.on("orders").send("orders", { order: id, amount });
       return { order: id, amount };
     },
-    // The same order again changes nothing, and gets the first answer.
-    { key },
+    {
+      attempts: 10,
+      // The same order again changes nothing, and gets the first answer.
+      ...{ key },
+    },
   );
 }
 
@@ -66,7 +69,7 @@ function signUp({ name, email }: SignUp, key: string) {
       await post("users", "/names", { name, email });
       return { name, email };
     },
-    { key },
+    { attempts: 10, key },
   );
 }
 

@@ -87,10 +87,13 @@ const ways: Readonly<Record<MessageWay, (orders: Pool, stock: Pool, plan: Messag
       consumer.afterCommit(() => markHandled(messages));
     });
     return ([own, other]) =>
-      sender.atomic(async () => {
-        await runPart(orders, own);
-        await sender.send("booked", other, { key: String(own.accounts[0]) });
-      });
+      sender.atomic(
+        async () => {
+          await runPart(orders, own);
+          await sender.send("booked", other, { key: String(own.accounts[0]) });
+        },
+        { attempts: 100 },
+      );
   },
 
   subscribe: async (orders, stock, { port }) => {

@@ -27,7 +27,9 @@ export function readmeOrders(pool: Pool, stock: string, coordinators: string): S
         await runPart(pool, own);
         await postPart(stock, "/book", called);
       };
-      const { kind, reason = kind } = await answerOf(orders.transact(placeOrder, { tickets: ["orders", "stock"] }));
+      const { kind, reason = kind } = await answerOf(
+        orders.transact(placeOrder, { attempts: 10, tickets: ["orders", "stock"] }),
+      );
       return { kind, reason, runs };
     },
     routes: {},

@@ -41,7 +41,9 @@ export const methods = {
       await postPart(opened.stock, "/book", called);
       await gate.pass(id, SHOP_SERVICES);
     };
-    return answerOf(opened.service.transact(work, { tickets: [...SHOP_SERVICES], ...options }));
+    return answerOf(
+      opened.service.transact(work, { attempts: Number.POSITIVE_INFINITY, tickets: [...SHOP_SERVICES], ...options }),
+    );
   },
   hold: (wanted: WantedWork) => gate.hold(wanted),
   release: () => gate.release(),

@@ -46,7 +46,7 @@ async function start(stage: Stage, stack: Stack, way: StackWay) {
     const sidecar = [
       [process.execPath, ...processes.profiling("sidecar"), commandFile, "sidecar"],
       ["--node", service, "--coordinators", server?.address ?? ""],
-      ["--proxy", `${at(front)}=${at(port)}`, "--atomic", "/orders"],
+      ["--proxy", `${at(front)}=${at(port)}`, "--atomic", "/orders", "--atomic-attempts", "100"],
       hasCallPort ? ["--call", `${call}=stock@http://${at(stock)}`] : [],
     ].flat();
     const pid = await processes.program(name, [...sidecar, "--", ...command], [port, front], { environment });

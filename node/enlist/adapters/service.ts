@@ -34,7 +34,8 @@ export interface Service {
    */
   readonly join: <T>(ticket: TicketHeader, work: () => T | PromiseLike<T>) => Promise<T>;
   /**
-   * As `client.transact`, with the pool's statements and the calls to `services` in the transaction.
+   * As `client.transact`, with the pool's statements and the calls to `services` in the transaction. The work runs once,
+   * unless the option `attempts` says that it can be repeated after a conflict.
    *
    * @throws NemconError OVERLOADED if the pool has no room for it in time
    * @example

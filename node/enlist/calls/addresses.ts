@@ -55,7 +55,7 @@ export function resembles(named: ServiceAddress, called: ServiceAddress): boolea
   return isSameHost && (named.port === called.port || portOf(named) === portOf(called));
 }
 
-export function isLoopback(host: string): boolean {
+function isLoopback(host: string): boolean {
   return LOOPBACK.test(host);
 }
 

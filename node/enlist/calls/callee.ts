@@ -87,7 +87,6 @@ async function invite(
       const overlaps = call.mayEndEarly && noProof === null ? port.overlaps : undefined;
       const onAnswer: OnAnswer = (answer, part) => {
         overlaps?.noteAnswer(ticket, part === ALONE);
-        scope.once ??= answer.once ?? null;
         if (isFailedCall(answer) || (noProof === null && isSuccess(answer, accepted))) return;
         const why = noProof === null ? refusalOf(call.name, answer) : unproven(call.name, answer, NO_PROBE).message;
         if (mayWrite(call.method)) noteRefusal(scope, call.name, answer, why);
@@ -103,14 +102,12 @@ async function invite(
       // A gateway may have refused it. A read can be repeated within this run, and needs no service that joins.
       if (isRefusedRead) await port.returnTicket(ticket);
     };
-    const invited = branch.invite((ticket) =>
+    await branch.invite((ticket) =>
       sendWith(ticket).catch((thrown: unknown) => {
         scope.repeats.noteFailure(call.name, thrown);
         throw thrown;
       }),
     );
-    scope.calls.push(invited);
-    await invited;
   } catch (thrown) {
     throw scope.fail(thrown);
   }

@@ -20,7 +20,7 @@ import type { Callee, Callees, CurrentCallees, OnAnswer } from "./ports.ts";
 import { bodyForRedirect, fetchFailed, isRedirect, MOST_REDIRECTS, redirected } from "./redirects.ts";
 
 /** A request as undici, on which `fetch` is built, announces it. */
-export interface UndiciRequest {
+interface UndiciRequest {
   readonly origin: string | URL;
   readonly method: string;
   readonly path: string;
@@ -148,12 +148,12 @@ function answerIn({ status, headers }: Response): CallAnswer {
   return answerOf(status, (name) => headers.get(name));
 }
 
-export function urlOfUndici({ origin, path }: UndiciRequest): URL | null {
+function urlOfUndici({ origin, path }: UndiciRequest): URL | null {
   return URL.parse(new URL(origin).origin + path);
 }
 
 /** The names and values of its headers. */
-export function wordsOfUndici({ headers }: UndiciRequest): readonly unknown[] {
+function wordsOfUndici({ headers }: UndiciRequest): readonly unknown[] {
   return typeof headers === "string" ? headers.split(/:?\s+/) : headers;
 }
 

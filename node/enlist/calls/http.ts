@@ -49,7 +49,7 @@ export function interceptHttp(currentCallees: CurrentCallees): void {
   });
 }
 
-export function urlOfHttp(request: ClientRequest): URL | null {
+function urlOfHttp(request: ClientRequest): URL | null {
   const { protocol, host, path } = request;
   // A request to a forward proxy has the whole URL as its path.
   if (!path.startsWith("/")) return URL.parse(path);

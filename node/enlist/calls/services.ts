@@ -12,7 +12,6 @@ import { calleeOf, misspelledCallee, type CalledService } from "./callee.ts";
 import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
 import { interceptHttp2 } from "./http2.ts";
-import { watchOutsideCalls } from "./outside.ts";
 import type { Callee, Callees } from "./ports.ts";
 
 interface NamedService extends CalledService {
@@ -33,7 +32,6 @@ export function carryOnTo({ services = {}, client, grpc }: EnlistOptions): void 
   });
   interceptChannels(grpc?.Channel, currentCallees);
   interceptGrpc(currentCallees);
-  watchOutsideCalls(currentCallees);
   for (const service of named) (shared[KEY] ??= intercept()).set(service.name, service);
 }
 

@@ -36,11 +36,6 @@ function hasRun(context: WorkContext): context is InClientTransact {
   return context?.kind === "unjoined" && "run" in context;
 }
 
-/** @returns null: the context is not that of a running `client.transact` */
-export function runOf(context: WorkContext): TransactRun | null {
-  return hasRun(context) && !context.run.isOver ? context.run : null;
-}
-
 export function isInClientTransact(context: WorkContext): boolean {
-  return runOf(context) !== null;
+  return hasRun(context) && !context.run.isOver;
 }

@@ -7,13 +7,3 @@ export interface PendingEffect {
   readonly isAmbiguous: boolean;
   isUndone: boolean;
 }
-
-/** One call that saves an ORM's object. */
-export interface SavedObject {
-  readonly object: object;
-  readonly model: string;
-  readonly fields: readonly string[];
-  /** Whether the object has got its earlier values back, and was not loaded again since. */
-  readonly isRewound: boolean;
-  readonly rewind: () => void;
-}

@@ -2,7 +2,7 @@
 
 import type { CallOptions, Client, JoinedTransaction } from "../../client/index.ts";
 import type { CallProgress, CallRepeats, RefusedCall } from "../../../runtime/base/values/index.ts";
-import type { PendingEffect, SavedObject } from "./effect-ports.ts";
+import type { PendingEffect } from "./effect-ports.ts";
 import type { HeldMessages } from "./held-messages.ts";
 import type { Gate } from "../gate/gate.ts";
 import type { SingleRunQueue } from "../gate/single-runs.ts";
@@ -14,7 +14,7 @@ import type { WaitClock } from "./wait-clock.ts";
 export interface EnlistedPool {
   readonly options: EnlistOptions;
   readonly gate: Gate;
-  /** Where requests wait whose handlers can run only once. Absent: they wait only at the gate. */
+  /** Where transactions wait whose work runs only once. Absent: they wait only at the gate. */
   readonly singleRuns?: SingleRunQueue;
   openRoute(scope: RouteScope): Promise<PartRoute>;
 }
@@ -34,8 +34,6 @@ export interface ScopeState {
   readonly rollbackMark: Error | null;
   /** Whether it takes no more work. */
   readonly isClosed: boolean;
-  /** What it has done that no rollback undoes, so that its transaction must not run again; null: nothing. */
-  once: string | null;
   /** @returns the first failure, to be thrown */
   fail(thrown: unknown): Error;
   /** Fails for what can't keep its meaning in a joined request. @param why has no data, since the caller gets it */
@@ -85,23 +83,18 @@ export interface CallScope extends ScopeState {
   hasWritingCall: boolean;
   /** Whether its response reports a failure that its caller does not accept. Then no such call may commit. */
   hasRefused: boolean;
-  /** Its calls with a ticket. */
-  readonly calls: Promise<unknown>[];
   readonly repeats: CallRepeats;
-  /** The loopback ports at which its proxy lets a call join. */
-  readonly callPorts: readonly string[];
   /** Counts an outgoing call. @returns what its callee is told */
   nextCall(): CallProgress;
   /** For work that begins after the scope has closed. Waits for the decision. @throws unless it is a commit */
   waitForCommit(): Promise<void>;
 }
 
-/** A scope as its messages, hooks and saved objects see it. */
+/** A scope as its messages and hooks see it. */
 export interface EffectScope extends ScopeState {
   /** Whether `afterDecision` was called, as for the release of a lock outside the database. */
   mayHoldOutsideLock: boolean;
   readonly heldMessages: HeldMessages;
-  readonly savedObjects: SavedObject[];
   /** Whether the running code may belong to a local transaction that was rolled back (effects/survivors.ts). */
   readonly mayHaveSurvivors: boolean;
   /** Begins something outside the database, which the open local transaction undoes if it rolls back. */

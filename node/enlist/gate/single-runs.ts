@@ -1,5 +1,5 @@
 /**
- * Lets requests whose handlers can run only once take turns, since a conflict between them would be a 503.
+ * Lets transactions whose work runs only once take turns, since a conflict between them would fail one.
  *
  * Correctness never depends on this queue, so it refuses nobody. When waiting does not help, twice as many requests may
  * run, until one has a conflict or all have ended. So a request that awaits a queued request does not deadlock, and slow

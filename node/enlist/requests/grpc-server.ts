@@ -9,7 +9,7 @@ import { BAD_TICKET, callerGone, type FailureResponse } from "../core/failure-re
 import { followsPlain, scopeFor } from "./middleware.ts";
 import { invalid } from "../options.ts";
 import { plainContext } from "../effects/plain-transactions.ts";
-import { ResponseVerdict } from "./verdict.ts";
+import { failureAtEnd, ResponseVerdict } from "./verdict.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
 import type { RunningScope } from "../scope/scope.ts";
 import {
@@ -169,7 +169,7 @@ class HeldAnswer {
     if (this.isAnswering) return;
     this.isAnswering = true;
     const { scope, call, verdict } = this;
-    const failure = await verdict.closed(scope.close());
+    const failure = await failureAtEnd(scope.close());
     const { reply, status } = this;
     if (status === null || (failure !== null && !verdict.isTrueAfter(failure)))
       return call.sendStatus(statusOf(verdict.replacement(failure), this.metadata));

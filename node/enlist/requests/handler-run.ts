@@ -4,13 +4,11 @@ import assert from "node:assert/strict";
 
 import { warnOnce } from "../warnings.ts";
 import { currentScope, withoutContext } from "../core/context.ts";
-import { causeOf } from "../core/failure-response.ts";
 import type { HandlerResponse } from "./held-response.ts";
 import type { RequestTransactionOptions } from "../options.ts";
 import { ResponseVerdict } from "./verdict.ts";
 import { rollsBackUnderKey } from "./keys/rounds.ts";
 import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
-import { holdShutdown } from "../core/waiting-work.ts";
 import { transact } from "../transactions/transact.ts";
 import { originOf, PORT, type RequestOrigin } from "../../../runtime/base/values/index.ts";
 import { withTransaction, type WholeResponse } from "./keys/stored-response.ts";
@@ -62,30 +60,19 @@ export class HandlerRun {
   ): Promise<"held" | WholeResponse | { readonly value: Value }> {
     const { timeoutMs, shared } = this.options;
     const options = {
-      attempts: 1,
       [PORT]: { origin: this.origin },
       ...(key !== null && { key, keyAt: this.pool.options.participant ?? "" }),
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...(shared !== undefined && { shared }),
     };
-    const { singleRuns } = this.pool;
-    // The pool knows nothing of a queued request, and has to stay open for it.
-    const endHold = singleRuns?.isFull === true ? holdShutdown(this.pool) : null;
-    if (singleRuns !== undefined) await singleRuns.enter(this, timeoutMs);
-    let hadConflict = false;
     try {
-      const outcome = await transact(this.pool, async () => valueOf(await this.work(key !== null)), options);
+      const outcome = await transact(this.pool, async () => valueOf(await this.work(key !== null)), options, "handler");
       this.transaction = outcome.transaction ?? this.transaction;
       if (outcome.kind === "committed") return outcome.transaction === this.scope?.transactionId ? "held" : outcome;
-      hadConflict = outcome.kind === "aborted" && outcome.reason === "CONFLICT";
       if (outcome.kind === "aborted" && this.hasRolledItselfBack) return "held";
-      return failed(failureOfOutcome(outcome, key !== null, this.scope?.once ?? null), this.transaction);
+      return failed(failureOfOutcome(outcome, key !== null), this.transaction);
     } catch (thrown) {
-      hadConflict = causeOf(thrown)[0] === "CONFLICT";
       return this.hasRolledItselfBack ? "held" : failed(failureOfError(thrown), this.transaction);
-    } finally {
-      singleRuns?.leave(this, hadConflict);
-      endHold?.();
     }
   }
 

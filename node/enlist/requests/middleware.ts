@@ -30,7 +30,7 @@ import { bindStream } from "../core/lazy-results.ts";
 import type { ReadOnlyCall } from "../core/read-only-call.ts";
 import { invalid } from "../options.ts";
 import { plainContext } from "../effects/plain-transactions.ts";
-import { ResponseVerdict } from "./verdict.ts";
+import { failureAtEnd, ResponseVerdict } from "./verdict.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
 import { ticketOrigin, type HeaderOf } from "../scope/origins.ts";
 import { RunningScope } from "../scope/scope.ts";
@@ -214,8 +214,7 @@ function holdUntilClosed(
   const hasThrown = watchExceptions(request, subject, reply);
   let answering: Promise<unknown> | null = null;
   const answer = (): void =>
-    void (answering ??= verdict
-      .closed(scope.close())
+    void (answering ??= failureAtEnd(scope.close())
       .then((failure) => {
         if (failure === null) return held.send({ ...scope.partHeaders, ...verdict.headers });
         return verdict.isTrueAfter(failure) ? held.send(verdict.headers) : held.replace(verdict.replacement(failure));
@@ -279,7 +278,7 @@ async function serveFetch(served: Served, context: FetchContext, next: () => Pro
   if (scope === null) return replaceResponse(context, new Response(BAD_TICKET.body, BAD_TICKET));
   const verdict = new ResponseVerdict(scope, accept);
   request.signal.addEventListener("abort", () => scope.isClosed || scope.fail(callerGone()), { once: true });
-  const failure = await verdict.closed(
+  const failure = await failureAtEnd(
     scope.run(async () => {
       // A signal that has aborted before calls no listener.
       if (request.signal.aborted) throw callerGone();

@@ -34,15 +34,10 @@ export interface RequestFailure {
   readonly detail: string;
 }
 
-/** @param once what the request has done that no rollback undoes. Its client must not be told to retry then */
-export function failureOfOutcome(
-  outcome: Exclude<Outcome, Committed>,
-  hasKey: boolean,
-  once: string | null,
-): RequestFailure {
+export function failureOfOutcome(outcome: Exclude<Outcome, Committed>, hasKey: boolean): RequestFailure {
   if (outcome.kind !== "aborted")
     return { status: hasKey ? 503 : 504, reason: "DEADLINE_EXCEEDED", detail: "its outcome is not known" };
-  return { status: once === null && isPassing(outcome) ? 503 : 500, reason: outcome.reason, detail: outcome.detail };
+  return { status: isPassing(outcome) ? 503 : 500, reason: outcome.reason, detail: outcome.detail };
 }
 
 export function failureOfError(thrown: unknown): RequestFailure {

@@ -1,10 +1,18 @@
 /** What a handler's own response means for its scope (docs/use/aborts.md#what-a-status-does). */
 
-import { acceptedIn, isSuccess, ONCE_HEADER, printable, ROLLBACK_HEADER } from "../../../runtime/base/values/index.ts";
+import { acceptedIn, isSuccess, ROLLBACK_HEADER } from "../../../runtime/base/values/index.ts";
 import { failureResponse, handlerFailed, type FailureResponse } from "../core/failure-response.ts";
 import type { TransactionScope } from "../core/scope-ports.ts";
 import { invalid } from "../options.ts";
 import { hasGraphqlErrors, plainBodyOf, type EncodedResponse } from "./response-body.ts";
+
+/** Waits for a scope's end. @returns its failure; null: none */
+export function failureAtEnd(close: Promise<unknown>): Promise<unknown> {
+  return close.then(
+    () => null,
+    (failure: unknown) => failure,
+  );
+}
 
 export class ResponseVerdict {
   private readonly scope: TransactionScope;
@@ -39,17 +47,6 @@ export class ResponseVerdict {
     return null;
   }
 
-  /** Waits for the scope's end, and after a failure for its calls, whose answers may forbid a rerun. @returns its failure; null: none */
-  async closed(close: Promise<unknown>): Promise<unknown> {
-    try {
-      await close;
-      return null;
-    } catch (failure) {
-      await Promise.allSettled(this.scope.calls);
-      return failure;
-    }
-  }
-
   /** Whether the handler's response may be sent although its scope has rolled back. */
   isTrueAfter(failure: unknown): boolean {
     const { rollbackMark } = this.scope;
@@ -66,18 +63,12 @@ export class ResponseVerdict {
     const { failure, rollbackMark } = this.scope;
     const isMarked = failure !== null && failure === rollbackMark;
     const rollback = isMarked ? "always" : this.isHiddenFailure && "after-call";
-    return { ...this.onceHeader, ...(rollback && { [ROLLBACK_HEADER]: rollback }) };
+    return rollback ? { [ROLLBACK_HEADER]: rollback } : {};
   }
 
   /** What a caller with a ticket gets in place of the handler's response. */
   replacement(failure: unknown): FailureResponse {
-    const response = failureResponse(failure, this.scope.transactionId);
-    return { ...response, headers: { ...response.headers, ...this.onceHeader } };
-  }
-
-  private get onceHeader(): Record<string, string> {
-    const { once } = this.scope;
-    return once === null ? {} : { [ONCE_HEADER.toLowerCase()]: printable(once) };
+    return failureResponse(failure, this.scope.transactionId);
   }
 
   /** The body is decoded only for a predicate that reads it. */

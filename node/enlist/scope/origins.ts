@@ -1,16 +1,10 @@
 /** What has opened a scope: a request with a ticket, or one run of `transact`. */
 
-import {
-  CALL_HEADER,
-  CALL_PORTS_HEADER,
-  checkTicket,
-  progressIn,
-  type CallProgress,
-} from "../../../runtime/base/values/index.ts";
+import { CALL_HEADER, checkTicket, progressIn, type CallProgress } from "../../../runtime/base/values/index.ts";
 import type { TransactAdmission } from "./admission.ts";
 import type { ScopeTransaction, TransactionScope } from "../core/scope-ports.ts";
 
-export interface ScopeOrigin extends Pick<TransactionScope, "ticket" | "transactionId" | "timeout" | "callPorts"> {
+export interface ScopeOrigin extends Pick<TransactionScope, "ticket" | "transactionId" | "timeout"> {
   readonly progress: CallProgress | TransactAdmission;
   readonly isKeyed: boolean;
   /** What the request's caller has said of its part. */
@@ -26,12 +20,10 @@ export type HeaderOf = (name: string) => unknown;
 
 export function ticketOrigin(ticket: string, header: HeaderOf = () => undefined): ScopeOrigin {
   const progress = progressIn(header(CALL_HEADER.toLowerCase()));
-  const ports = header(CALL_PORTS_HEADER.toLowerCase());
   return {
     ticket,
     transactionId: checkTicket(ticket),
     timeout: {},
-    callPorts: typeof ports === "string" ? (ports.match(/\d+/g) ?? []) : [],
     progress,
     isKeyed: progress.isKeyed === true,
     part: progress.part,
@@ -53,7 +45,6 @@ export function attemptOrigin({ transaction, timeoutMs, hasCommitted, admission,
     ticket: null,
     transactionId: transaction.id,
     timeout: timeoutMs === undefined ? {} : { timeoutMs },
-    callPorts: [],
     progress: admission,
     isKeyed,
     transaction,

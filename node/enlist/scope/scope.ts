@@ -20,7 +20,7 @@ import {
 } from "../../../runtime/base/values/index.ts";
 import { warnOnce } from "../warnings.ts";
 import { awaitedWithin, withoutContext } from "../core/context.ts";
-import type { PendingEffect, SavedObject } from "../core/effect-ports.ts";
+import type { PendingEffect } from "../core/effect-ports.ts";
 import { HeldMessages } from "../core/held-messages.ts";
 import { ScopePlaces } from "./places.ts";
 import { checkResult } from "../core/lazy-results.ts";
@@ -50,11 +50,8 @@ export class RunningScope implements TransactionScope {
   readonly transactionId: string;
   readonly timeout: TransactionScope["timeout"];
   readonly heldMessages = new HeldMessages();
-  readonly savedObjects: SavedObject[] = [];
   readonly waits = new WaitClock();
-  readonly calls: Promise<unknown>[] = [];
   readonly repeats = new CallRepeats();
-  readonly callPorts: readonly string[];
   failure: Error | null = null;
   rollbackMark: Error | null = null;
   refusedCall: RefusedCall | null = null;
@@ -62,7 +59,6 @@ export class RunningScope implements TransactionScope {
   mayHoldOutsideLock = false;
   hasWritingCall = false;
   hasRefused = false;
-  once: string | null = null;
   prismaOperations = 0;
   finished = 0;
   /** Resolves with the error of the PREPARE that was under way when the scope closed. It only explains an abort. */
@@ -90,7 +86,6 @@ export class RunningScope implements TransactionScope {
     this.ticket = origin.ticket;
     this.transactionId = origin.transactionId;
     this.timeout = origin.timeout;
-    this.callPorts = origin.callPorts;
     this.joined = origin.transaction && Promise.resolve(origin.transaction);
     this.places = new ScopePlaces(this, origin.progress);
   }

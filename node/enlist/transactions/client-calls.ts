@@ -25,10 +25,7 @@ function requestOf(scope: TransactionScope): EnlistedRequest<Client, JoinedTrans
   return {
     ticket: scope.ticket,
     join: (client, work) => joining(scope, async () => work((await scope.transaction(client)) as JoinedTransaction)),
-    noteAnswer: (method, { once = null }) => {
-      scope.hasWritingCall ||= mayWrite(method);
-      scope.once ??= once;
-    },
+    noteCall: (method) => void (scope.hasWritingCall ||= mayWrite(method)),
     refuse: (why) => scope.refuse(why),
     noteWait: (operation) => scope.waits.time(operation),
     checkCommit: (transaction) => {

@@ -47,9 +47,11 @@ async function runBatch(pool: EnlistedPool, work: ScopedBatch, options: Transact
     latest = transaction;
     return work(transaction, waitsOf(currentScope()));
   };
-  const outcome = await transact(pool, attempt, options, true).catch((thrown: unknown) => {
-    throw wasHandled() && !isOutage(thrown) ? thrown : passingFailure(String(thrown));
-  });
+  const outcome = await transact(pool, attempt, { attempts: Number.POSITIVE_INFINITY, ...options }, "batch").catch(
+    (thrown: unknown) => {
+      throw wasHandled() && !isOutage(thrown) ? thrown : passingFailure(String(thrown));
+    },
+  );
   if (outcome.kind !== "aborted" || outcome.reason === "CURSOR_MOVED" || wasHandled()) return outcome;
   throw passingFailure(`${outcome.reason}: ${outcome.detail}`);
 }

@@ -2,12 +2,12 @@
 
 import type { Transacted, Transaction, TransactOptions } from "../../client/index.ts";
 import { checkFunction, NemconError } from "../../../runtime/base/errors/index.ts";
-import { withPort, type RerunRules } from "../../../runtime/base/values/index.ts";
+import { ATTEMPTS_OPTION, withPort, type RerunRules } from "../../../runtime/base/values/index.ts";
 import { currentContext, currentScope, enclosingScope, servedRequest, withoutContext } from "../core/context.ts";
 import { decisionAtCoordinator } from "../core/decision.ts";
-import type { SavedObject } from "../core/effect-ports.ts";
+import { causeOf } from "../core/failure-response.ts";
+import { holdShutdown } from "../core/waiting-work.ts";
 import { isReadOnlyCall, refuseWrite } from "../core/read-only-call.ts";
-import { checkSavedAgain } from "../effects/saved-objects.ts";
 import { TransactAdmission } from "../scope/admission.ts";
 import { keyedOptions, noteKeyedRun } from "./transact-options.ts";
 import { invalid } from "../options.ts";
@@ -15,12 +15,12 @@ import type { EnlistedPool } from "../core/scope-ports.ts";
 import { attemptOrigin } from "../scope/origins.ts";
 import { RunningScope } from "../scope/scope.ts";
 
-/** @param isBatch whether a consumer runs it, which commits each message once, and promises to repeat its handler */
+/** @param caller `batch`: a consumer, which commits each message once. `handler`: the middleware, whose work can't run again */
 export async function transact<T>(
   pool: EnlistedPool,
   work: (transaction: Transaction) => T | PromiseLike<T>,
   options: TransactOptions | undefined,
-  isBatch = false,
+  caller: "application" | "batch" | "handler" = "application",
 ): Promise<Transacted<T>> {
   checkFunction(work, "The transaction's callback");
   const { client, participant } = pool.options;
@@ -40,14 +40,14 @@ export async function transact<T>(
     parent?.isClosed === false ? parent.nextCall().step : 0,
     options?.key !== undefined,
   );
+  const isBatch = caller === "batch";
   // A consumer outlives the request that has started it.
   const served = isBatch ? undefined : servedRequest();
   const origin = served?.origin();
   // An attempt must learn of its abort when the next one begins, which may need a lock that the former still holds.
   let latest = Promise.withResolvers<"retried" | Transacted<T> | null>();
-  const last: { scope?: RunningScope } = {};
+  const last: { scope: RunningScope | null } = { scope: null };
   const isKeyed = isBatch || options?.key !== undefined;
-  const savedByRuns: SavedObject[][] = [];
   const attempt = (transaction: Transaction): Promise<T> => {
     admission.noteRun();
     served?.noteTransaction(transaction.id);
@@ -65,25 +65,25 @@ export async function transact<T>(
       attemptOrigin({ transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission, isKeyed }),
     );
     last.scope = scope;
-    const savedEarlier = savedByRuns.flat();
-    for (const { rewind } of savedEarlier.toReversed()) rewind();
-    savedByRuns.push(scope.savedObjects);
-    const running = scope.run(async () => {
-      const value = await work(transaction);
-      checkSavedAgain(savedEarlier, scope);
-      return value;
-    });
+    const running = scope.run(() => work(transaction));
     return options?.key === undefined ? running : running.finally(() => noteKeyedRun(pool, scope));
   };
+  // A transaction that its parent awaits must not queue behind that one.
+  const queue = (options?.attempts ?? 1) <= 1 && parent?.isClosed !== false ? pool.singleRuns : undefined;
+  // The pool knows nothing of a queued transaction, and has to stay open for it.
+  const endHold = queue?.isFull === true ? holdShutdown(pool) : null;
+  if (queue !== undefined) await queue.enter(last, options?.timeoutMs);
+  let hadConflict = false;
   let outcome: Transacted<T> | null = null;
   try {
     const rules: RerunRules = {
       isWanted: () => last.scope?.repeats.wantsRerun === true,
-      obstacle: () => obstacleOf(last.scope),
-      isAlwaysRepeated: isBatch,
+      hasWorked: () => true,
+      option: caller === "application" ? ATTEMPTS_OPTION : null,
     };
     const added = { admission, reruns: rules, ...(origin && { origin }) };
     outcome = await withoutContext(() => client.transact(attempt, withPort(keyedOptions(pool, options), added)));
+    hadConflict = outcome.kind === "aborted" && outcome.reason === "CONFLICT";
     if (outcome.transaction) served?.noteTransaction(outcome.transaction);
     // The vote knows only that the part has rolled back. A caller that had awaited its PREPARE would have thrown the cause.
     const isOfOwnPart =
@@ -93,15 +93,12 @@ export async function transact<T>(
     admission.noteEnd(outcome.kind, "isOverloaded" in outcome);
     return outcome;
   } catch (thrown) {
+    hadConflict = causeOf(thrown)[0] === "CONFLICT";
     admission.noteEnd("threw", NemconError.is(thrown, "OVERLOADED"));
     throw thrown;
   } finally {
     latest.resolve(outcome);
+    queue?.leave(last, hadConflict);
+    endHold?.();
   }
-}
-
-/** A callee tells of its own effects only with its answer. */
-async function obstacleOf(scope: RunningScope | undefined): Promise<string | null> {
-  await Promise.allSettled(scope?.calls ?? []);
-  return scope?.once ?? null;
 }

@@ -119,7 +119,7 @@ export class EnlistedBranch {
     retryLevels.set(this.server, levels.set(this.attempts, level));
     return new Refusal(
       "CONFLICT",
-      `Work in this branch needs the isolation ${level}, and the branch has begun at another level. transact runs it again at that level. A retry over HTTP needs the field since. To avoid reruns, give the participant and the enlist of each of its services the same isolation.`,
+      `Work in this branch needs the isolation ${level}, and the branch has begun at another level. Give the participant and the enlist of each of its services the same isolation. A second attempt begins at that level by itself; over HTTP it needs the field since.`,
     );
   }
 

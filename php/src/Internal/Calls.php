@@ -131,7 +131,7 @@ final class Calls
     private static function addContext(RequestInterface $call): RequestInterface
     {
         if (Current::$part && self::mayWrite($call)) {
-            self::noteForeignCall(Current::$part, $call);
+            self::checkNotRedirected(Current::$part, $call);
         }
         $isToService = in_array($call->getUri()->getHost(), self::LOOPBACK);
         $joins = !in_array(Current::$context, ['none', 'unproxied']);
@@ -141,16 +141,12 @@ final class Calls
         return $call->withHeader('Nemcon-Context', Current::$context);
     }
 
-    /** The text leaves out the path, which may hold a secret. */
-    private static function noteForeignCall(Part $part, RequestInterface $call): void
+    private static function checkNotRedirected(Part $part, RequestInterface $call): void
     {
-        [$uri, $origin] = [$call->getUri(), self::originOf($call->getUri())];
+        $origin = self::originOf($call->getUri());
         if ($origin === $part->redirect) {
             $remedy = 'Name that address in NEMCON_SERVICES.';
             $part->refuse("A named service has redirected a write to $origin, where it would commit alone. $remedy");
-        }
-        if (!in_array($uri->getHost(), self::LOOPBACK) || !in_array(self::portOf($uri), $part->callPorts, true)) {
-            $part->noteLasting("{$call->getMethod()} $origin");
         }
     }
 

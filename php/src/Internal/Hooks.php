@@ -20,7 +20,6 @@ final class Hooks
         Illuminate\Container\Container::class => ['$instances'],
         Illuminate\Database\Connection::class => ['$reconnector', 'beforeExecuting', 'setTransactionManager'],
         Illuminate\Database\DatabaseTransactionsManager::class => ['addCallback'],
-        Illuminate\Database\Eloquent\Model::class => ['$booted', 'bootIfNotBooted', 'incrementOrDecrement'],
         Illuminate\Foundation\Application::class => ['$terminatingCallbacks'],
         Illuminate\Http\Client\Factory::class => ['newPendingRequest'],
         Illuminate\Http\Client\PendingRequest::class => ['$client', '$options', 'sendRequest'],

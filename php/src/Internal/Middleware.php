@@ -85,9 +85,8 @@ final class Middleware
         if (Current::$context === 'none') {
             Current::$context = 'unproxied';
         }
-        $callPorts = array_map(intval(...), explode(',', (string) $request->header('Nemcon-Call-Ports')));
         $run = new Run(['ticket' => $ticket, 'call' => $request->header('Nemcon-Call', '')]);
-        $part = Current::$part = new Part(app('db')->connection(), $ticket, Current::$context, $callPorts, $run);
+        $part = Current::$part = new Part(app('db')->connection(), $ticket, Current::$context, $run);
         HeldQueue::install();
         try {
             $response = $part->run(fn () => WatchedExceptionHandler::watch($part, fn () => $next($request)));
@@ -97,9 +96,6 @@ final class Middleware
             $this->arrangeTermination($request);
         }
         $response = $this->afterCalls($part, $request, $response);
-        if ($part->lastingCall() !== null) {
-            $response->headers->set('Nemcon-Once', $part->lastingCall());
-        }
         $response->headers->set('Connection', 'close');
         return $response;
     }
@@ -114,7 +110,6 @@ final class Middleware
         } catch (Failure $failure) {
             return $this->failed(500, $failure);
         }
-        $part->noteLasting($answer['once'] ?? null);
         if ($answer === null || $answer['outcome'] === 'open') {
             return $response;
         }

@@ -315,7 +315,8 @@ final class Mysql extends Driver
     private function rerunSerializable(string $through): never
     {
         $this->part->fail(new Failure('CONFLICT', 'NEEDS_SERIALIZABLE The request would read an old snapshot '
-            . "through $through, so its next run is serializable. A pool at read committed needs no such run."));
+            . "through $through. Give the pool the level read committed, or allow a second attempt, which is "
+            . 'serializable.'));
     }
 
     private function checkSearch(MysqlSql $sql): void

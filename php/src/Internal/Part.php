@@ -42,20 +42,17 @@ final class Part
     private array $answerListeners = [];
     /** Whether the proxy keeps the response from its client until the deferred work has run. */
     private bool $holdsAnswer = false;
-    private ?string $lastingCall = null;
 
     /** The address to which a named service has redirected last. */
     public ?string $redirect = null;
 
     /**
      * @param ?string $ticket null for work that has begun a transaction without a database
-     * @param list<int> $callPorts the ports on loopback at which the proxy gives a call its ticket
      */
     public function __construct(
         private Database $db,
         private ?string $ticket,
         private string $context,
-        public readonly array $callPorts,
         public readonly Run $calls,
     ) {
         $this->effects = new Effects();
@@ -258,17 +255,6 @@ final class Part
         }
         $this->checkOpen();
         return $this->failingOnError(fn () => $this->calls->enter($target, $description));
-    }
-
-    public function noteLasting(?string $call): void
-    {
-        $this->lastingCall ??= $call;
-    }
-
-    /** The first call that no rollback undoes, for the header Nemcon-Once. */
-    public function lastingCall(): ?string
-    {
-        return $this->lastingCall;
     }
 
     public function noteFailedCall(string $failure): void

@@ -52,7 +52,7 @@ final class Run
      */
     public static function answer(int $status, Closure $header): array
     {
-        $names = ['nemcon-failure', 'nemcon-rollback', 'nemcon-once'];
+        $names = ['nemcon-failure', 'nemcon-rollback'];
         $headers = array_filter(array_combine($names, array_map($header, $names)));
         return ['status' => $status, 'headers' => (object) $headers];
     }
@@ -110,7 +110,6 @@ final class Run
             'leftMs' => $this->joins ? self::JOINED_TIMEOUT_S * 1000 : $this->leftMs(),
             'calls' => array_column($this->calls, 'report'),
             'unused' => array_map(fn (NamedCall $call) => $call->given['ticket'], $this->unused),
-            'once' => $part->lastingCall(),
             'failure' => $part->failure()?->getMessage(),
             ...$ending,
         ];

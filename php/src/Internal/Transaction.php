@@ -7,7 +7,6 @@ namespace Nemcon\Laravel\Internal;
 use Closure;
 use GuzzleHttp\Promise\PromiseInterface;
 use Illuminate\Contracts\Bus\Dispatcher;
-use Illuminate\Database\Eloquent\Model;
 use Illuminate\Foundation\Bus\PendingDispatch;
 use Nemcon\Laravel\Failure;
 use Nemcon\Laravel\Internal\Queues\HeldQueue;
@@ -25,7 +24,7 @@ final class Transaction
     /** How much longer a commit is asked for. It outlasts a failover. */
     private const OUTCOME_PATIENCE_S = 30;
 
-    private ?EarlierModels $models = null;
+    private bool $hasWorked = false;
     private mixed $result = null;
     private ?Throwable $thrown = null;
 
@@ -91,7 +90,7 @@ final class Transaction
 
     private function runOnce(): array
     {
-        [$run, $this->thrown] = [new Run(), null];
+        [$run, $this->thrown, $this->hasWorked] = [new Run(), null, false];
         $expected = new ExpectedCalls($this->work, storage_path('framework/cache'));
         try {
             $headers = Current::$exchange?->beginHeaders() ?? [];
@@ -103,16 +102,13 @@ final class Transaction
         if (!isset($opened['run'])) {
             return $opened;
         }
-        $part = new Part(app('db')->connection(), $opened['ticket'] ?? null, 'unproxied', [], $run);
-        $this->models?->forget();
-        $this->models = new EarlierModels(fn (Model $model) => $this->noteEarlierSave($part, $model));
+        $part = new Part(app('db')->connection(), $opened['ticket'] ?? null, 'unproxied', $run);
         $dropJobs = self::noteJobsAfterResponse();
         $ending = Log::during($run->transaction, fn () => $this->workIn($part));
         $answer = $this->end($part, $ending) + ['transaction' => $opened['transaction']];
         $outcome = PartState::tryFrom(isset($answer['isRepeat']) ? 'aborted' : $answer['outcome']);
         $outcome === PartState::Committed || $dropJobs();
         $part->settle($outcome ?? PartState::Unknown);
-        $outcome === PartState::Aborted && $this->models->undo();
         $expected->write($run->targets());
         return $answer;
     }
@@ -124,16 +120,6 @@ final class Transaction
             Current::$exchange->transaction = $answer['transaction'];
         }
         return $answer;
-    }
-
-    /** A rerun would compute on what an aborted run has left in that model. */
-    private function noteEarlierSave(Part $part, Model $model): void
-    {
-        $part->noteLasting('a save of an earlier model of ' . $model::class);
-        if (isset($this->fields['past'])) {
-            $detail = 'The first run has aborted. Load or make the model within the function.';
-            $part->fail(new Failure('CONFLICT', $detail));
-        }
     }
 
     /** @return Closure drops the jobs that `afterResponse()` has added since. They are in no queue. */
@@ -164,7 +150,7 @@ final class Transaction
         } catch (Throwable $thrown) {
             // nemcon knows more of the part's own failure.
             $this->thrown = $thrown === $part->failure() ? null : $thrown;
-            return ['threw' => get_debug_type($thrown)];
+            return ['threw' => get_debug_type($thrown), 'isUnstarted' => !$this->hasWorked ?: null];
         } finally {
             $restoreQueues();
             [Current::$part, Current::$enclosing, Current::$context] = $outer;
@@ -174,15 +160,16 @@ final class Transaction
     /** @return ?string what is stored with the key */
     private function callWork(): ?string
     {
-        $this->result = $this->models->watch(function () {
-            $result = ($this->work)();
-            $result instanceof PromiseInterface && throw new Failure(
-                'INVALID_REQUEST',
-                'The function has returned a promise, whose call would commit alone. Wait for it there.'
-            );
-            // Such a job is sent when its last reference goes.
-            return $result instanceof PendingDispatch ? null : $result;
-        });
+        $this->hasWorked = true;
+        $this->result = ($this->work)();
+        $this->result instanceof PromiseInterface && throw new Failure(
+            'INVALID_REQUEST',
+            'The function has returned a promise, whose call would commit alone. Wait for it there.'
+        );
+        // Such a job is sent when its last reference goes.
+        if ($this->result instanceof PendingDispatch) {
+            $this->result = null;
+        }
         if ($this->fields['key'] === null) {
             return null;
         }

@@ -7,7 +7,6 @@ from http import HTTPStatus
 TICKET_HEADER = "Nemcon-Ticket"
 FAILURE_HEADER = "Nemcon-Failure"
 ROLLBACK_HEADER = "Nemcon-Rollback"
-ONCE_HEADER = "Nemcon-Once"
 # A service proves that it joins by refusing this ticket.
 PROBE_TICKET = "probe"
 # These reasons say nothing about the work, although `transact` does not retry them.
@@ -69,8 +68,8 @@ class SerializableRerun(NemconError):
     def __init__(self, through: str) -> None:
         super().__init__(
             "CONFLICT",
-            f"NEEDS_SERIALIZABLE The request would read an old snapshot through {through}, so its next run is "
-            "serializable. A pool at read committed needs no such run.",
+            f"NEEDS_SERIALIZABLE The request would read an old snapshot through {through}. Give the pool the level "
+            "read committed, or allow a second attempt, which is serializable.",
         )
 
 

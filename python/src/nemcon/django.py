@@ -20,7 +20,6 @@ from django.http import HttpResponse, RawPostDataException
 from ._adapters import django_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
 from ._adapters.django_finished import close_response, mute_second_finished, send_finished
-from ._adapters.django_objects import watch_objects
 from ._adapters.django_sessions import SessionKeeper
 from ._adapters.django_state import carried_state, note_plain_settings, plain_settings
 from ._adapters.service import BlockingService
@@ -523,7 +522,6 @@ def _enlisted() -> _AliasSource:
     for connection in connections.all(initialized_only=True):
         watch(connection)
     follow_threads()
-    watch_objects()
     mute_second_finished()
     return source
 

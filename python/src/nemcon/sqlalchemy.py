@@ -17,7 +17,6 @@ from ._adapters import sqlalchemy_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
 from ._adapters.service import BlockingService, all_or_nothing, await_ended_request, scope_to_join
 from ._adapters.sqlalchemy_after_commit import check_after_commit
-from ._adapters.sqlalchemy_objects import watch_objects
 from ._adapters.sqlalchemy_plain import (
     follow_plain_transactions,
     holds_plain_connection,
@@ -29,7 +28,7 @@ from ._adapters.sqlalchemy_redirect import allow_redirects, connect_redirected
 from ._adapters.sqlalchemy_transactions import follow_transactions
 from ._calls.option import name_services
 from ._core.bridge import Bridge, in_own_thread
-from ._core.client import Transaction
+from ._core.client import Attempts, Transaction
 from ._core.context import Outcome, within, without_ticket
 from ._core.idempotency import AtomicRequests, Idempotency
 from ._core.lazy import evaluated_async
@@ -109,7 +108,6 @@ def enlist(
     follow_transactions()
     follow_plain_transactions()
     check_after_commit()
-    watch_objects()
     _watch_all_engines()
     if (why := _why_cannot_join(engine)) is not None:
         warn_cannot_join(why)
@@ -167,23 +165,24 @@ class Service(BlockingService):
         work: Callable[[Transaction], Awaitable[T]],
         *,
         key: str | None = NOT_GIVEN,
+        attempts: int = 1,
         timeout_s: float = 30.0,
         shared: Sequence[str] = (),
     ) -> T:
         self._refuse_open_transaction()
         if scope := current_scope():
             await scope.source.run_from_coroutine(await_ended_request)
-        bridge = Bridge()
+        bridge, most = Bridge(), Attempts.given(attempts)
         return await bridge.run(
-            lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, given_key(key), shared=shared)
+            lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, most, given_key(key), shared=shared)
         )
 
     async def atomic_async[T](
-        self, work: Callable[[], Awaitable[T]], *, timeout_s: float = 30.0, shared: Sequence[str] = ()
+        self, work: Callable[[], Awaitable[T]], *, attempts: int = 1, timeout_s: float = 30.0, shared: Sequence[str] = ()
     ) -> T:
         scope = scope_to_join()
         if scope is None:
-            return await self.transact_async(lambda _: work(), timeout_s=timeout_s, shared=shared)
+            return await self.transact_async(lambda _: work(), attempts=attempts, timeout_s=timeout_s, shared=shared)
         with all_or_nothing(scope):
             value: T = await evaluated_async(await work())
             return value
@@ -214,7 +213,11 @@ class Service(BlockingService):
 
 
 def _scoped[T](bridge: Bridge, work: Callable[[Transaction], Awaitable[T]]) -> ScopedWork[T]:
-    return lambda scope, ticket, tx: bridge.on_loop(lambda: _run_in(scope, ticket, lambda: work(tx)))
+    def begin(transaction: Transaction) -> Awaitable[T]:
+        transaction._has_worked = True
+        return work(transaction)
+
+    return lambda scope, ticket, tx: bridge.on_loop(lambda: _run_in(scope, ticket, lambda: begin(tx)))
 
 
 async def _run_in[T](scope: Scope, ticket: str | None, work: Callable[[], Awaitable[T]]) -> T:

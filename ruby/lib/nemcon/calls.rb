@@ -70,7 +70,7 @@ module Nemcon
 
     def nemcon_add_context(call)
       Nemcon.context ? call["Nemcon-Context"] = Nemcon.context : nemcon_check_unknown_thread(call.method)
-      nemcon_note_foreign_call(call.method) unless Middleware::SAFE_METHODS.include?(call.method)
+      Request.part&.check_not_redirected(address, port) unless Middleware::SAFE_METHODS.include?(call.method)
       is_to_service = LOOPBACK.include?(address) && ![Request::NO_CONTEXT, Request::UNPROXIED].include?(Nemcon.context)
       Request.part&.note_call if is_to_service && !%w[GET HEAD].include?(call.method)
     end
@@ -83,14 +83,6 @@ module Nemcon
       raise Failure.new("INVALID_REQUEST",
                         "This thread belongs to no request or transaction, so its call to a named service would " \
                         "commit alone. Call within Nemcon.transact or Nemcon.outside.")
-    end
-
-    # The text leaves out the path, which may hold a secret.
-    def nemcon_note_foreign_call(method)
-      return if LOOPBACK.include?(address) && Request.part&.call_port?(port)
-
-      Request.part&.check_not_redirected(address, port)
-      Request.part&.note_lasting("#{method} #{nemcon_origin}")
     end
 
     def nemcon_origin = "#{use_ssl? ? "https" : "http"}://#{address.include?(":") ? "[#{address}]" : address}:#{port}"

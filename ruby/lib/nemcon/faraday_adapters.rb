@@ -17,9 +17,7 @@ module Nemcon
 
     def call(env)
       part = Request.part
-      if part && self.class.ancestors.none? { HARMLESS.include?(_1.name) }
-        part.check_unseen_call(self.class, env[:method].to_s.upcase, env[:url])
-      end
+      part.check_unseen_call(self.class, env[:url]) if part && self.class.ancestors.none? { HARMLESS.include?(_1.name) }
       super
     end
   end

@@ -106,7 +106,7 @@ module Nemcon
       Log.publish(env["nemcon.failure"], Run.transaction_in(env["HTTP_NEMCON_TICKET"])) if env["nemcon.failure"]
       part&.note_status(status.to_i)
       own = { "nemcon-library" => LIBRARY, "nemcon-rollback" => part&.rollback_header(status.to_i) }
-      [status, headers.merge({ **own, "nemcon-once" => part&.lasting_call }.compact), body]
+      [status, headers.merge(own.compact), body]
     end
 
     def after_calls(env, part, status, headers, body)

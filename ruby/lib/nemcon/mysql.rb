@@ -196,8 +196,8 @@ module Nemcon
     def listed(use, names) = names.find { @listed.include?("#{use} #{_1}") }
 
     def rerun_serializable(through)
-      detail = "NEEDS_SERIALIZABLE The request would read an old snapshot through #{through}, " \
-               "so its next run is serializable. A pool at read committed needs no such run."
+      detail = "NEEDS_SERIALIZABLE The request would read an old snapshot through #{through}. " \
+               "Give the pool the level read committed, or allow a second attempt, which is serializable."
       fail_with(Failure.new("CONFLICT", detail))
     end
 

@@ -10,9 +10,7 @@ module Nemcon
 
     attr_reader :statement_count, :failure, :transaction_id
     # It is nil unless the work has begun its own transaction.
-    attr_accessor :earlier_records
-    # The first call that no rollback undoes, for the header Nemcon-Once.
-    attr_reader :lasting_call
+    attr_reader :saved_records
 
     # The part of work that has begun its transaction. Without a ticket it has no database.
     def self.begun(ticket, run)
@@ -40,6 +38,7 @@ module Nemcon
       @transaction_id = Nemcon.transaction_id
       @effects = (run ? OwnEffects : Effects).new(env, @transaction_id)
       @run = run || Run.new({ ticket: @ticket, call: env["HTTP_NEMCON_CALL"].to_s.scrub })
+      @saved_records = SavedRecords.new if run
       @calls = []
       @statement_count = 0
       FaradayAdapters.watch
@@ -92,7 +91,7 @@ module Nemcon
 
     # Takes the outcome of the transaction that the work has begun.
     def settle(outcome)
-      @earlier_records.undo if outcome == "aborted"
+      @saved_records.undo if outcome == "aborted"
       @effects.run_here(outcome)
     end
 
@@ -107,12 +106,6 @@ module Nemcon
     # Active Record would answer from what it has read before the join.
     def forget_cached_reads = @db.clear_query_cache
 
-    # A rerun would compute on what an aborted run has left in that record.
-    def note_earlier_save(record, is_rerun)
-      note_lasting("a save of an earlier record of #{record.class}")
-      fail_with(Failure.new("CONFLICT", "The first run has aborted. Load the record within the block.")) if is_rerun
-    end
-
     # Returns the call with its ticket, or nil if the address is not a named service's.
     def enter_call(host, port, origin, description)
       participant = failing_part_on_error { @run.services }.participant_at(host, port) or return
@@ -124,17 +117,12 @@ module Nemcon
     end
 
     # Takes a call that is about to leave without a ticket.
-    def check_unseen_call(client, method, url)
+    def check_unseen_call(client, url)
       return if @ended_at && committed?
+      return unless failing_part_on_error { @run.services }.participant_at(url.hostname, url.port)
 
-      if failing_part_on_error { @run.services }.participant_at(url.hostname, url.port)
-        refuse("A call by #{client} gets no ticket, so it would commit alone at a named service. " \
-               "Use the adapter :net_http, or call within Nemcon.outside.")
-      end
-      return if Middleware::SAFE_METHODS.include?(method)
-      return if Calls::LOOPBACK.include?(url.hostname) && call_port?(url.port)
-
-      note_lasting("#{method} #{url.scheme}://#{url.host}:#{url.port}")
+      refuse("A call by #{client} gets no ticket, so it would commit alone at a named service. " \
+             "Use the adapter :net_http, or call within Nemcon.outside.")
     end
 
     def note_redirect(location) = @redirect = Services.uri(location.to_s)
@@ -151,7 +139,6 @@ module Nemcon
     def report_calls(status)
       response = Run.answer(status, "nemcon-rollback" => rollback_header(status))
       answer = @run.close(self, { response: { **response, accept: @env["HTTP_NEMCON_ACCEPT"].to_s.scrub } }) or return
-      note_lasting(answer["once"])
       [Failure.new(answer["reason"], answer["detail"]), answer["isOwn"]] unless answer["outcome"] == "open"
     rescue Failure => e
       [e, false]
@@ -160,12 +147,6 @@ module Nemcon
     def note_exception = @has_exception = true
 
     def note_call = @calls << local_state
-
-    def call_port?(port) = @env["HTTP_NEMCON_CALL_PORTS"].to_s.b.scan(/\d+/).include?(port.to_s)
-
-    def note_lasting(call)
-      @lasting_call = call if @lasting_call.nil?
-    end
 
     def note_call_response(response)
       failure = response["Nemcon-Failure"]

@@ -10,7 +10,6 @@ require "rails"
 require_relative "calls"
 require_relative "connection"
 require_relative "connection_settings"
-require_relative "earlier_records"
 require_relative "effects"
 require_relative "exchange"
 require_relative "failure"
@@ -27,6 +26,7 @@ require_relative "postgres"
 require_relative "request"
 require_relative "requirements"
 require_relative "run"
+require_relative "saved_records"
 require_relative "server"
 require_relative "sessions"
 require_relative "settings"
@@ -58,10 +58,7 @@ module Nemcon
     ActiveSupport.on_load(:active_record) do
       adapters = ActiveRecord::ConnectionAdapters
       Requirements.prepend_to(self, %i[committed! rolledback!], Record)
-      Requirements.prepend_to(self, EarlierRecords::Record::HOOKS, EarlierRecords::Record)
-      Requirements.prepend_to(ActiveRecord::Relation, EarlierRecords::Relation::HOOKS, EarlierRecords::Relation)
-      collections = ActiveRecord::Associations::CollectionAssociation
-      Requirements.prepend_to(collections, EarlierRecords::Collection::USES, EarlierRecords::Collection)
+      Requirements.prepend_to(self, SavedRecords::Record::HOOKS, SavedRecords::Record)
       Requirements.prepend_to(ActiveRecord::SchemaDumper, %i[ignored?], SchemaDump)
       Requirements.prepend_to(adapters::AbstractAdapter, Connection::HOOKS, Connection)
       Requirements.prepend_to(adapters::ConnectionHandler, %i[retrieve_connection_pool], Replicas)

@@ -14,7 +14,7 @@ module Nemcon
 
     # A response as nemcon takes it.
     def self.answer(status, headers)
-      own = %w[nemcon-failure nemcon-rollback nemcon-once].index_with { headers[_1] }
+      own = %w[nemcon-failure nemcon-rollback].index_with { headers[_1] }
       { status: status.to_i, headers: own.compact }
     end
 
@@ -69,7 +69,7 @@ module Nemcon
         @is_over = true
         return unless @state
 
-        { run: @state, calls: @calls.map { _1.report.dup }, unused: @unused.map(&:ticket), once: part&.lasting_call,
+        { run: @state, calls: @calls.map { _1.report.dup }, unused: @unused.map(&:ticket),
           failure: part&.failure&.message&.scrub, leftMs: @joins ? JOINED_TIMEOUT_S * 1000 : left_ms, **ending }
       end
       @server.ask("/v1/runs/end", report, [@deadline, Server.now + ABORT_PATIENCE_S].max + patience_s)

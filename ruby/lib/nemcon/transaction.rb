@@ -12,8 +12,9 @@ module Nemcon
     JUMP = "The block was left by return, break or throw, so nothing has committed. Use next, or " \
            "raise. Before Ruby 3.3, Timeout.timeout also leaves it so."
 
-    def initialize(key:, key_at:, timeout:, protocol:, database:, &work)
-      @fields = { key: key&.to_s, keyAt: key_at&.to_s, protocol: protocol&.to_s }
+    # @param fields those of each begin
+    def initialize(fields, timeout:, database:, &work)
+      @fields = fields
       @deadline = Server.now + timeout.to_f
       @has_database = database
       @work = work
@@ -71,7 +72,6 @@ module Nemcon
 
     def run_again(answer)
       @fields[:past] = answer["past"]
-      @part&.earlier_records&.forget
       run_once
     rescue Failure
       # A begin that the deadline has cut off says less than the run before it.
@@ -79,7 +79,7 @@ module Nemcon
     end
 
     def run_once
-      @part = @thrown = @value = @failure = nil
+      @part = @thrown = @value = @failure = @has_worked = nil
       run = Run.new.tap(&:services)
       opened = noted(run.start(@fields, EXPECTED.fetch(site, []), @deadline, @exchange&.begin_headers || {}))
       return opened unless opened["run"]
@@ -111,7 +111,6 @@ module Nemcon
       request = Request.new(Request::UNPROXIED, transaction: run.transaction)
       request.serve do
         @part = request.part = Part.begun(ticket, run)
-        @part.earlier_records = EarlierRecords.new { @part.note_earlier_save(_1, @fields.key?(:past)) }
         @part.run { [200, {}, []].tap { call_work } }
       end
       @ending = @part.rollback_only? ? { threw: "set_rollback_only" } : { value: @value }
@@ -125,6 +124,7 @@ module Nemcon
 
     def call_work
       @part.forget_cached_reads
+      @has_worked = true
       @result = refusing_jumps
       return unless @fields[:key]
 
@@ -170,7 +170,8 @@ module Nemcon
     def report(run)
       failure = @failure || @part&.failure
       may_commit = !failure && !@ending[:threw]
-      run.close(@part, { **@ending, failure: failure&.message&.scrub }, may_commit ? OUTCOME_PATIENCE_S : 0)
+      ending = { **@ending, failure: failure&.message&.scrub, isUnstarted: (true unless @has_worked) }
+      run.close(@part, ending, may_commit ? OUTCOME_PATIENCE_S : 0)
     rescue Failure => e
       { "transaction" => run.transaction, "outcome" => may_commit ? @part.outcome_in_database : "aborted",
         "reason" => e.reason, "detail" => e.detail, "isOwn" => !failure }

@@ -11,6 +11,8 @@ const leftMs = whole(LONGEST_TIMER_MS)
   .min(1, expected("at least 1"))
   .describe("The time that the work has left, in milliseconds.");
 
+const attempts = whole().min(1, expected("at least 1")).default(1).describe("How often the work may run.");
+
 function listOf<T extends z.ZodType>(item: T) {
   return z.array(item, expected("a list")).max(limits.ticketsPerTransaction).default([]);
 }
@@ -29,6 +31,7 @@ function kept<T extends z.ZodType>(schema: T) {
 
 const past = z.object({
   runs: whole(),
+  worked: whole().default(0),
   since: whole(),
   conflicts: whole(),
   troubles: whole(),
@@ -43,6 +46,7 @@ const run = kept(
     isKeyed: flag,
     step: whole(),
     began: whole(),
+    attempts,
     past,
   }),
 ).describe("The field `run` of the begin's answer.");
@@ -60,6 +64,7 @@ const runBegin = fields({
   key: anyText.min(1, "the idempotency key is empty: give the transaction one, or leave it out").default(""),
   keyAt: optional.describe("The participant that stores the key; default: the package's own."),
   protocol: optional,
+  attempts,
   calls: listOf(fields(target)).describe("The calls that the work is expected to make. Each gets a ticket."),
   past: kept(past).nullable().default(null).describe("For a rerun: the field `past` of the previous answer."),
   joins: fields({ ticket: text, call: optional })
@@ -92,7 +97,8 @@ const runReport = fields({
   response: fields({ ...answer, accept: optional })
     .optional()
     .describe("In the middle of a chain: the handler's response, and its request's header Nemcon-Accept."),
-  once: optional.describe("What the work has done that no rollback undoes."),
+  isUnstarted: flag.default(false).describe("The package's own part has failed before any of the work ran."),
+  once: anyText.optional().describe("Packages of 0.25.0 send it during an upgrade, and it has no effect."),
   value: optional.describe("The work's result as JSON, which is stored with the idempotency key."),
 });
 

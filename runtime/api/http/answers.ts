@@ -101,7 +101,6 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
     isOwn: flag.optional().describe("The work's own error or response has caused the abort."),
     afterMs: count.optional().describe("How long to wait before the next run."),
     past: text.optional().describe("For the begin of the next run."),
-    once: text.optional().describe("In the middle of a chain: the value of the response's header Nemcon-Once."),
   });
   return schemasOf(place, {
     callTicket,

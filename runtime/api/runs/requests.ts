@@ -23,6 +23,7 @@ export interface RunState {
   /** The step of its own request, as in the header Nemcon-Call. */
   readonly step: number;
   readonly began: number;
+  readonly attempts: number;
   readonly past: PastRuns;
 }
 
@@ -34,6 +35,8 @@ export interface RunBegin {
   /** Empty: `participant`. */
   readonly keyAt: string;
   readonly protocol: string;
+  /** How often the work may run. */
+  readonly attempts: number;
   readonly origin?: RequestOrigin;
   /** The calls that it expects. */
   readonly calls: readonly CallTarget[];
@@ -83,8 +86,8 @@ export interface RunReport {
   readonly threw: string;
   /** The handler's response in the middle of a chain, and the header Nemcon-Accept of its request. */
   readonly response?: (ReportedAnswer & { readonly accept: string }) | undefined;
-  /** What the work has done that no rollback undoes; empty: nothing. */
-  readonly once: string;
+  /** Whether its own part has failed before any of the work ran. */
+  readonly isUnstarted?: boolean;
   /** JSON that is stored with the key; empty: nothing. */
   readonly value: string;
 }
@@ -128,6 +131,4 @@ export interface RunEnded {
   readonly afterMs?: number;
   /** A `PastRuns` as JSON. */
   readonly past?: string;
-  /** In the middle of a chain: the value of the response's header Nemcon-Once. */
-  readonly once?: string;
 }

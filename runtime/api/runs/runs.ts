@@ -4,9 +4,9 @@
  */
 
 import { NemconError } from "../../base/errors/index.ts";
-import { callHeader, limits, progressIn, Proofs, ticketOperation } from "../../base/values/index.ts";
+import { ATTEMPTS_OPTION, callHeader, limits, progressIn, Proofs, ticketOperation } from "../../base/values/index.ts";
 import { aborted, withAnswer, type Aborted, type TransactionOutcome } from "../outcome.ts";
-import { afterAbort, NO_RUNS, type AbortedRun, type PastRuns } from "../reruns.ts";
+import { afterAbort, NO_RUNS, type AbortedRun } from "../reruns.ts";
 import type { Caller, TransactionService } from "../transactions.ts";
 import { RunOverlaps } from "./overlaps.ts";
 import type {
@@ -34,7 +34,7 @@ export class Runs {
   /** @throws NemconError */
   async begin(caller: Caller, request: RunBegin): Promise<RunOpened | RunEnded> {
     if (request.joins !== null) return this.join(caller, request, request.joins);
-    const { participant, process, leftMs, key, protocol, calls } = request;
+    const { participant, process, leftMs, key, protocol, attempts, calls } = request;
     const past = request.past ?? NO_RUNS;
     const own = participant === "" ? [] : [participant];
     const startMs = performance.now();
@@ -55,13 +55,13 @@ export class Runs {
     const hasEnded = begun.used === null && own.length + calls.length > (begun.tickets?.length ?? 0);
     const used = hasEnded ? await this.service.abort(caller, transaction) : begun.used;
     if (used?.kind === "aborted") {
-      const run = { began, wasLost: false, obstacle: null, isWanted: false };
-      return afterRun(past, used, run, startMs + leftMs);
+      const run = { began, wasLost: false, hasWorked: false, isWanted: false };
+      return afterRun({ past, attempts }, used, run, startMs + leftMs);
     }
     if (used !== null) return endingOf(used, "");
     // Its package has given up on this request, and the transaction would keep the key from the next one.
     if (caller.signal?.aborted === true) await this.service.abort({ ...caller, signal: null }, transaction);
-    const run = { transaction, participant, ticket: "", process, isKeyed: key !== "", step: 0, began, past };
+    const run = { transaction, participant, ticket: "", process, isKeyed: key !== "", step: 0, began, attempts, past };
     const tickets = [...(begun.tickets ?? [])];
     const ticket = participant === "" ? undefined : tickets.shift();
     const mayOverlap = begun.awaitingClosing?.includes(participant) === true && this.overlaps.allows(process);
@@ -79,7 +79,8 @@ export class Runs {
   private async join(caller: Caller, request: RunBegin, { ticket, call }: NonNullable<RunBegin["joins"]>) {
     const { step, isKeyed = false } = progressIn(call);
     const { transaction, participant, leftMs = 0 } = await this.service.join(caller, ticket);
-    const run = { transaction, participant, ticket, process: request.process, isKeyed, step, began: 0, past: NO_RUNS };
+    const { process } = request;
+    const run = { transaction, participant, ticket, process, isKeyed, step, began: 0, attempts: 1, past: NO_RUNS };
     const tickets = request.calls.map((target, calls) =>
       this.ticket(caller, { ...target, run, leftMs: leftMs || request.leftMs, calls }),
     );
@@ -105,11 +106,11 @@ export class Runs {
     const isOwn = objection?.isOwn === true && isOfReport(outcome);
     if (outcome?.kind === "aborted" && outcome.reason === "NOT_JOINED" && objection === null)
       this.proofs.end(outcome.participant);
-    if (run.ticket !== "" || outcome === null) return responseAfter(run, outcome, isOwn, ledger.once);
+    if (run.ticket !== "" || outcome === null) return responseAfter(run, outcome, isOwn);
     if (outcome.kind !== "aborted") return endingOf(outcome, run.transaction);
     const isWanted = ledger.wantsRerun(report.failure);
-    const facts = { began: run.began, wasLost: false, obstacle: ledger.once, isWanted };
-    return { ...afterRun(run.past, outcome, facts, deadlineMs), isOwn };
+    const facts = { began: run.began, wasLost: false, hasWorked: report.isUnstarted !== true, isWanted };
+    return { ...afterRun(run, outcome, facts, deadlineMs), isOwn };
   }
 
   /** @returns null: the holder has left, and the transaction goes on */
@@ -180,8 +181,13 @@ function isOfReport(outcome: TransactionOutcome | null): boolean {
   return outcome?.kind === "aborted" && outcome.reason === "NOT_JOINED";
 }
 
-function afterRun(past: PastRuns, abort: Aborted, run: AbortedRun, deadlineMs: number): RunEnded {
-  const { outcome, rerun } = afterAbort(past, abort, run);
+function afterRun(
+  { past, attempts }: Pick<RunState, "past" | "attempts">,
+  abort: Aborted,
+  run: AbortedRun,
+  deadlineMs: number,
+): RunEnded {
+  const { outcome, rerun } = afterAbort(past, abort, run, { most: attempts, option: ATTEMPTS_OPTION });
   const { transaction, reason, detail } = outcome;
   const ended = {
     transaction,
@@ -207,18 +213,12 @@ function endingOf(outcome: Exclude<TransactionOutcome, Aborted>, own: string): R
 }
 
 /** The caller who has begun the transaction learns the cause of an abort from the coordinator. */
-function responseAfter(
-  run: RunState,
-  outcome: TransactionOutcome | null,
-  isOwn: boolean,
-  once: string | null,
-): RunEnded {
+function responseAfter(run: RunState, outcome: TransactionOutcome | null, isOwn: boolean): RunEnded {
   const ended = { next: "return", transaction: run.transaction } as const;
-  const lasting = once !== null && { once };
-  if (outcome === null) return { ...ended, outcome: "open", ...lasting };
+  if (outcome === null) return { ...ended, outcome: "open" };
   const [reason, detail] =
     outcome.kind === "aborted"
       ? [outcome.reason === "CONFLICT" ? "CONFLICT" : "NOT_ACTIVE", outcome.detail]
       : ["NOT_ACTIVE", `${run.transaction} is no longer open.`];
-  return { ...ended, outcome: "aborted", reason, detail, isOwn, ...lasting };
+  return { ...ended, outcome: "aborted", reason, detail, isOwn };
 }

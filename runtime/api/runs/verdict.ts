@@ -38,11 +38,10 @@ export interface ReportVerdict {
 export function verdictOn(report: RunReport): ReportVerdict {
   const { calls, threw, response } = report;
   const ledger = new CallLedger();
-  ledger.once = report.once === "" ? null : printable(report.once);
   const unused = [...report.unused];
   const hasOwnEnding = threw !== "" || (response?.status ?? 0) >= 400;
   let ofCall: Objection | null = null;
-  // Calls after a failed one still count, since they may have done what no rollback undoes, or repeat that call.
+  // Calls after a failed one still count, since they may repeat that call.
   for (const call of calls)
     try {
       if (enter(ledger, call) === "unused") unused.push(call.ticket);
@@ -74,7 +73,6 @@ function objectionToWork({ run, failure, threw, response }: RunReport, ledger: C
 function enter(ledger: CallLedger, reported: ReportedCall): TicketFate {
   const { method, accept, probe, answer } = reported;
   const name = nameOf(reported);
-  ledger.once ??= (answer && answerIn(answer).once) ?? null;
   ledger.repeats.noteStart(name);
   ledger.repeats.checkIsNew(name);
   const accepted = acceptedIn(accept);

@@ -8,10 +8,6 @@ import { FailedCall, FAILURE_HEADER, printable, ROLLBACK_HEADER } from "./failed
 
 /** A header of a call: the statuses from 400 to 499 that count as its successes. */
 export const ACCEPT_HEADER = "Nemcon-Accept";
-/** A header of a response: its request has done what no rollback undoes, so the transaction must not run again. */
-export const ONCE_HEADER = "Nemcon-Once";
-/** A header from the proxy to its application: the loopback ports at which a call joins. */
-export const CALL_PORTS_HEADER = "Nemcon-Call-Ports";
 /** A malformed ticket. A service that joins refuses it, and runs no handler. */
 export const PROBE = "probe";
 
@@ -22,8 +18,6 @@ export interface CallAnswer {
   readonly failure?: string | undefined;
   /** The header Nemcon-Rollback. */
   readonly rollback?: "always" | "after-call" | undefined;
-  /** The header Nemcon-Once. */
-  readonly once?: string | undefined;
 }
 
 const SAFE_METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "TRACE"]);
@@ -46,7 +40,7 @@ export function answerOf(status: number, header: (name: string) => unknown): Cal
   const said = text(ROLLBACK_HEADER);
   // A value that is not known must not commit.
   const rollback = said === undefined || said === "after-call" ? said : "always";
-  return { status, failure: text(FAILURE_HEADER), rollback, once: text(ONCE_HEADER) };
+  return { status, failure: text(FAILURE_HEADER), rollback };
 }
 
 /** @param header the value of Nemcon-Accept @returns null: it is malformed */

@@ -22,8 +22,6 @@ export type TicketFate = "used" | "unused";
 export class CallLedger {
   /** The first call that was refused. It only marks the run, so the application can still answer with its own failure. */
   refusal: FailedCall | null = null;
-  /** What the application or a callee has done that no rollback undoes, so that the work must not run again; null: nothing. */
-  once: string | null = null;
   readonly repeats = new CallRepeats();
   private hasWritingCall = false;
   private refused: RefusedCall | null = null;
@@ -45,7 +43,6 @@ export class CallLedger {
   /** @throws FailedCall */
   enterAnswer({ name, writes, accepted }: LedgerCall, answer: CallAnswer): TicketFate {
     this.hasWritingCall ||= writes;
-    this.once ??= answer.once ?? null;
     if (isOwnFailure(answer)) throw failureOfAnswer(name, answer);
     if (isSuccess(answer, accepted)) return "used";
     if (writes) {

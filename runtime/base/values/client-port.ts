@@ -12,8 +12,6 @@ import type { MessageOperation } from "./values.ts";
 export interface TransactRun {
   readonly transactionId: string;
   isOver: boolean;
-  /** What its work has done that no rollback undoes, as far as `enlist` has seen it; null: nothing. */
-  once: string | null;
 }
 
 /** Its message is the run, or null for a call with a ticket, which joins by itself. */
@@ -95,14 +93,17 @@ export interface PrepareOverlaps {
   closeBesideCommit(ticket: string): boolean;
 }
 
-/** What only the maker of a run's calls knows of the latest run. */
+/** How an abort's detail names the option that allows reruns. */
+export const ATTEMPTS_OPTION = "the option attempts";
+
+/** What only the maker of a run's calls knows of the latest run. With these, work runs once unless `attempts` is set. */
 export interface RerunRules {
   /** Whether it has repeated a call whose callee was unavailable. */
   isWanted(): boolean;
-  /** Waits for its calls. @returns what it has done that no rollback undoes; null: nothing, so it may run again */
-  obstacle(): Promise<string | null>;
-  /** Whether it runs again in spite of any obstacle, as a consumer promises. Default: false. */
-  readonly isAlwaysRepeated?: boolean;
+  /** Whether any of the application's code has run in it. */
+  hasWorked(): boolean;
+  /** How a user allows more attempts; null: there is no way. */
+  readonly option: string | null;
 }
 
 export interface EnlistedRequest<Client = unknown, Joined = unknown> {
@@ -114,8 +115,8 @@ export interface EnlistedRequest<Client = unknown, Joined = unknown> {
   keepsMessage(transaction: string, participant: string, message: MessageOperation): boolean;
   /** @throws NemconError INVALID_REQUEST if a commit from within the work would leave such messages out */
   checkCommit(transaction: string): void;
-  /** To be called with the answer to a branch's `fetch`. */
-  noteAnswer(method: string, answer: CallAnswer): void;
+  /** To be called when a branch's `fetch` has its answer. */
+  noteCall(method: string): void;
   /** Fails the request. @returns the error */
   refuse(why: string): Error;
   noteWait(operation: Promise<unknown>): void;

@@ -385,13 +385,13 @@ cases:
     retried: true
 elsewhere:
   - request: "meets a serialization failure, a deadlock or [the guard](#the-guard), or blocks an older transaction in [a deadlock over databases](../use/calls.md#hot-rows-and-deadlocks)"
-    remedy: "nothing: the reason is `CONFLICT`, and the caller's `transact` retries"
+    remedy: "give the caller [more attempts](#reruns), since the reason is `CONFLICT`"
     test: test/suites/node/enlist/isolation.test.ts
   - request: "does not get a lock, also with `NOWAIT`"
-    remedy: "nothing: `transact` retries"
+    remedy: "give the caller [more attempts](#reruns)"
     in: [branch, mysql, shared]
     test: test/suites/node/enlist/branch.test.ts
   - request: "has a statement cancelled, or a lock wait time out"
-    remedy: "nothing if the participant has cancelled a lock wait, since `transact` retries; otherwise shorten the statement"
+    remedy: "give the caller [more attempts](#reruns) if the participant has cancelled a lock wait; otherwise shorten the statement"
     in: [own]
     test: test/suites/node/enlist/statements.test.ts

@@ -34,7 +34,7 @@ const work = (ticket: string) =>
 
 /** @param calls what becomes of each; a service joins unless it is `unjoined` @returns the answer to the report */
 async function run(calls: readonly object[], report: object = {}, begun: object = {}) {
-  const opened = await begin({ calls: calls.map(() => STOCK), ...begun });
+  const opened = await begin({ calls: calls.map(() => STOCK), attempts: 100, ...begun });
   if (opened.ticket !== undefined) await work(opened.ticket);
   const reported = [];
   for (const [at, { unjoined, ...call }] of (calls as { unjoined?: true }[]).entries()) {
@@ -149,18 +149,6 @@ test.for([
   ["an own pool that is overloaded", [], { failure: "OVERLOADED It is full." }, { next: "return", retryable: true }],
   ["a conflict at a callee, before a failure", [CONFLICT, answered(500)], {}, again],
   [
-    "a conflict after a lasting call",
-    [CONFLICT],
-    { once: "POST http://cards" },
-    { ...aborted("http://cards"), retryable: false },
-  ],
-  [
-    "a conflict before a callee's lasting call",
-    [CONFLICT, { answer: { status: 200, headers: { "nemcon-once": "POST http://mail" } } }],
-    {},
-    aborted("http://mail"),
-  ],
-  [
     "a conflict without time for a rerun",
     [CONFLICT],
     { leftMs: 0 },
@@ -177,6 +165,22 @@ test.for([
   ["work that has run out of time", [], { leftMs: 0, threw: "Deadline" }, { reason: "TIMEOUT", isOwn: false }],
 ] as const)("the ending after %s", async ([, calls, report, ending]) => {
   expect(await run(calls, report)).toMatchObject(ending);
+});
+
+test("work runs once by default, and a run whose part could not join takes no attempt", async () => {
+  const once = { attempts: undefined };
+  const conflict = { next: "return", reason: "CONFLICT", retryable: true, detail: saying("set the option attempts") };
+  expect(await run([CONFLICT], {}, once)).toMatchObject(conflict);
+  const unstarted = await run([], { failure: "RESOURCE_FAILED It is lost.", isUnstarted: true }, once);
+  expect(unstarted).toMatchObject(again);
+  expect(await run([CONFLICT], {}, { ...once, past: unstarted.past })).toMatchObject(conflict);
+});
+
+test("a run that a package and a server of 0.25.0 have begun ends during an upgrade", async () => {
+  const { attempts: _, ...state } = JSON.parse((await begin({ participant: "" })).run);
+  delete state.past.worked;
+  const report = { run: JSON.stringify(state), ...LEFT, once: "POST http://cards" };
+  expect(await post("/end", report)).toMatchObject(committed);
 });
 
 test("a rerun keeps the age of the first run, and an outage gets three of them", async () => {
@@ -244,7 +248,7 @@ test.for([
 ] as const)("the outcome %j is never told as a commit", async ([outcome, told]) => {
   const run = JSON.parse((await begin()).run);
   const runs = new Runs({ commit: async () => ({ ...outcome, transaction: run.transaction }) } as never);
-  const report = { run, ...LEFT, calls: [], unused: [], failure: "", threw: "", once: "", value: "" };
+  const report = { run, ...LEFT, calls: [], unused: [], failure: "", threw: "", value: "" };
   expect(await runs.end({ ...LEFT, signal: null }, report).catch((error: unknown) => error)).toMatchObject(told);
 });
 
@@ -264,7 +268,7 @@ test.for([
     execute: async () => ({ outcome: outcomeOf(ofExecute, "by execute") }),
     abort: async () => outcomeOf(ofAbort, "by abort"),
   } as never);
-  const report = { run, ...LEFT, calls: [], unused: [], failure: "", threw: "Error", once: "", value: "" };
+  const report = { run, ...LEFT, calls: [], unused: [], failure: "", threw: "Error", value: "" };
   expect(await runs.end({ ...LEFT, signal: null }, report)).toMatchObject(told);
 });
 
@@ -311,8 +315,8 @@ test.for([
   expect(opened.tickets[0].call).toMatch(/^step=4, /);
   await work(opened.tickets[0].ticket);
   const calls = [{ ...STOCK, ticket: opened.tickets[0].ticket, method: "POST", ...call }];
-  const report = { run: opened.run, ...LEFT, calls, response: { status }, once: "POST http://mail" };
-  expect(await post("/end", report)).toMatchObject({ ...ending, once: "POST http://mail" });
+  const report = { run: opened.run, ...LEFT, calls, response: { status } };
+  expect(await post("/end", report)).toMatchObject(ending);
   expect((await tx.commit()).kind).toBe(ending.outcome === "open" ? "committed" : "aborted");
 });
 

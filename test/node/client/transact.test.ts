@@ -103,8 +103,9 @@ test.each([
   expect((await run(ends, {}, { mostRuns: ends.length })).outcome).toEqual({ ...ends.at(-1), detail });
 });
 
-const CHARGE = "the call POST https://pay.example";
-const rules = (more = {}) => ({ reruns: { isWanted: () => true, obstacle: async () => null, ...more } });
+const rules = (more = {}) => ({
+  reruns: { isWanted: () => true, hasWorked: () => true, option: "--attempts", ...more },
+});
 const unavailable = { ...aborted(id, "NOT_JOINED", "503"), retryable: true, isUnavailable: true } as const;
 
 test.each<[outcome: Outcome, wasLost: boolean]>([
@@ -112,22 +113,27 @@ test.each<[outcome: Outcome, wasLost: boolean]>([
   [{ ...restarted, retryable: false }, false],
   [aborted(id, "CANCELLED", "lost"), true],
   [unavailable, false],
-  [{ ...aborted(id, "NOT_JOINED", "Busy."), retryable: false, isOverloaded: true }, false],
-])("after what no rollback undoes, neither it nor its caller repeats %j", async (end, wasLost) => {
-  const { outcome, runs } = await run([end], rules({ obstacle: async () => CHARGE }), { wasLost });
-  expect([runs.length, outcome]).toMatchObject([1, { retryable: false, detail: expect.stringContaining(CHARGE) }]);
-  expect(Object.keys(outcome)).not.toEqual(expect.arrayContaining([expect.stringMatching(/^is/)]));
+])("a service's work runs once after %j, unless it has more attempts", async (end, wasLost) => {
+  const { outcome, runs } = await run([end], rules(), { wasLost });
+  expect([runs.length, outcome]).toEqual([1, { ...end, detail: expect.stringContaining("repeated, set --attempts.") }]);
+  expect((await run([end], { ...rules(), attempts: 2 }, { wasLost })).kind).toBe("committed");
 });
 
-test("an obstacle changes neither an abort that is final anyway, nor a batch of messages", async () => {
-  const obstacle = async () => CHARGE;
+test("a run takes no attempt if none of the work has run", async () => {
+  let runs = 0;
+  const { outcome } = await run([conflict, conflict, conflict, conflict], rules({ hasWorked: () => (runs += 1) > 2 }));
+  expect(outcome).toMatchObject({ reason: "CONFLICT", detail: expect.stringContaining("ran 3 times") });
+});
+
+test("an abort advises attempts only if they would help, and can be set", async () => {
   const final = aborted(id, "CONSTRAINT", "");
-  expect((await run([final], rules({ obstacle }))).outcome).toEqual(final);
-  expect((await run([conflict], rules({ obstacle, isAlwaysRepeated: true }))).kind).toBe("committed");
+  expect((await run([final], rules())).outcome).toEqual(final);
+  expect((await run([conflict], rules({ option: null }))).outcome).toEqual(conflict);
 });
 
 test("a call that the application has repeated runs the function again three times, unless for overload", async () => {
-  const runsOf = async (end: Outcome, more = {}) => (await run(Array(9).fill(end), rules(more))).runs.length;
+  const runsOf = async (end: Outcome, more = {}) =>
+    (await run(Array(9).fill(end), { ...rules(more), attempts: 9 })).runs.length;
   expect(await runsOf(unavailable)).toBe(4);
   expect(await runsOf(unavailable, { isWanted: () => false })).toBe(1);
   expect(await runsOf({ ...unavailable, isOverloaded: true })).toBe(1);

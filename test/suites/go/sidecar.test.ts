@@ -18,7 +18,7 @@ describe.skipIf(isMissing("postgres"))("Go under its sidecar", () => {
     postgres = server;
     await postgres.create("shop", "CREATE TABLE orders (name text)", "CREATE SEQUENCE runs");
     const database = postgres.urlOf("shop");
-    const args = ["--atomic", "/", "--atomic-timeout-ms", "60s", "--times-stop-ms", "200s"];
+    const args = ["--atomic", "/", "--atomic-attempts=1000", "--atomic-timeout-ms", "60s", "--times-stop-ms", "200s"];
     sidecar = group.add(shop, {
       database,
       callees: {},

@@ -76,7 +76,7 @@ func transfer(client health.HealthClient, id int) {
 			ctx = metadata.AppendToOutgoingContext(ctx, "user", "ann")
 			_, err := client.Check(ctx, &health.HealthCheckRequest{Service: strconv.Itoa(id)})
 			return err
-		}, nemcon.WithKey(fmt.Sprint("transfer ", id)), nemcon.WithTimeout(5*time.Second))
+		}, nemcon.WithKey(fmt.Sprint("transfer ", id)), nemcon.WithAttempts(1000), nemcon.WithTimeout(5*time.Second))
 		if _, isOfNemcon := err.(*nemcon.Failure); err == nil || (!isOfNemcon && status.Code(err) == codes.FailedPrecondition) {
 			return
 		}

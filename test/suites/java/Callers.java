@@ -35,6 +35,7 @@ public class Callers {
       String keyAt,
       String value,
       Long timeoutMs,
+      Integer attempts,
       Boolean hasDatabase) {}
 
   static class Account {
@@ -79,7 +80,8 @@ public class Callers {
               Objects.toString(asked.keyAt(), ""),
               Duration.ofMillis(asked.timeoutMs()),
               "",
-              asked.hasDatabase());
+              asked.hasDatabase(),
+              Objects.requireNonNullElse(asked.attempts(), TransactOptions.DEFAULTS.attempts()));
       var own = new Account();
       return noting(
           own,
@@ -102,9 +104,6 @@ public class Callers {
         @RequestParam(name = "id", required = false) String id,
         @RequestBody String steps) {
       var early = entities.find(Note.class, "first");
-      if (how.startsWith("detached")) {
-        entities.detach(early);
-      }
       var own = new Account();
       var runs = new AtomicInteger();
       Runnable order = () -> own.value = shop.place(id, how, steps, early, runs).getFirst().id();
@@ -249,7 +248,7 @@ public class Callers {
     @Autowired @LoadBalanced RestClient.Builder balanced;
     @PersistenceContext EntityManager entities;
 
-    @Atomic(key = "'order ' + #p0", timeoutMs = 200_000)
+    @Atomic(key = "'order ' + #p0", attempts = 2, timeoutMs = 200_000)
     @Transactional
     public List<Receipt> place(
         String id, String how, String steps, Note early, AtomicInteger runs) {
@@ -258,10 +257,6 @@ public class Callers {
       entities.persist(note);
       if (how.equals("early")) {
         early.text = "changed";
-      }
-      if (how.startsWith("detached")) {
-        early.text = how.endsWith("raise") ? early.text + "+" : "set";
-        entities.merge(early);
       }
       var sent = runs.incrementAndGet() == 1 ? steps : steps.replace("CALL", "OUTSIDE CALL");
       if (how.equals("rest")) {

@@ -126,14 +126,6 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
       return `CALL ${shop().origins.plain}/`;
     }
 
-    test("a rerun saves a detached entity again only if that has the same values", async () => {
-      expect(await order("how=detached-set&id=6", conflicting())).toMatchObject({ runs: 2, notes: "6,firstset" });
-      expect(await order("how=detached-raise&id=7", conflicting())).toMatchObject({
-        detail: expect.stringContaining("Note that its aborted run has changed"),
-        notes: "",
-      });
-    });
-
     test("its rerun has a new entity manager, and passes through @Transactional again", async () => {
       expect(await order("how=feign&id=3", add("b"), conflicting())).toMatchObject({
         value: "3 in run 2",

@@ -84,6 +84,7 @@ describe.skipIf(isMissing("postgres"))("Spring Cloud", () => {
         const args = [
           "--atomic",
           "/orders",
+          "--atomic-attempts=1000",
           "--atomic-timeout-ms",
           "60s",
           ...(kind === "mysql" ? ["--parts", "allowed"] : []),

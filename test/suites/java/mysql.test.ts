@@ -194,7 +194,7 @@ function testLostConnections({ server }: Site): void {
     ]);
     place = lossy;
     const database = server().urlOf("lossy");
-    const args = ["--parts", "allowed", "--atomic", "/", "--atomic-timeout-ms", "60s"];
+    const args = ["--parts", "allowed", "--atomic", "/", "--atomic-attempts=1000", "--atomic-timeout-ms", "60s"];
     const command: CommandLine = [...program, database, String(place.application)];
     const [application] = await Promise.all([
       startPuppet(command, group.directory, { NEMCON_URL: at(place.local) }),

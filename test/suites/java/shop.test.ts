@@ -105,7 +105,7 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
   async function serve(settings: object): Promise<() => Promise<unknown>> {
     shop = await start(settings);
     if (group.all.length === 1) {
-      const args = ["--atomic", "/orders", "--atomic-timeout-ms", "60s"];
+      const args = ["--atomic", "/orders", "--atomic-attempts=1000", "--atomic-timeout-ms", "60s"];
       const callees = { stock: places.stock.application };
       await group.add(places.shop, { database: postgres.urlOf("shop"), callees, args }).start();
     }

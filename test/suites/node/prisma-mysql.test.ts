@@ -285,12 +285,15 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     const setUp = ["CREATE VIEW total AS SELECT sum(free) AS n FROM stock"];
     const { prisma, service, sql } = await shop("own_view", { setUp, asCaller: {} });
     let runs = 0;
-    const outcome = await service.transact(async () => {
-      await prisma.sale.count();
-      if ((runs += 1) <= 2) await sql("UPDATE stock SET free = free + 5 WHERE id = 2");
-      await take(prisma);
-      return Number((await prisma.$queryRawUnsafe("SELECT n FROM total"))[0].n);
-    });
+    const outcome = await service.transact(
+      async () => {
+        await prisma.sale.count();
+        if ((runs += 1) <= 2) await sql("UPDATE stock SET free = free + 5 WHERE id = 2");
+        await take(prisma);
+        return Number((await prisma.$queryRawUnsafe("SELECT n FROM total"))[0].n);
+      },
+      { attempts: Infinity },
+    );
     expect([outcome, runs]).toMatchObject([{ kind: "committed", value: 29 }, 2]);
   });
 

@@ -139,11 +139,14 @@ describe.each(Object.entries(orms))("%s", (_name, make) => {
   test("a joined request runs again after a plain write to what it has read", async () => {
     const { service, query } = await open();
     let runs = 0;
-    await service.atomic(async () => {
-      const [{ n }] = await query(COUNT);
-      if ((runs += 1) === 1) await service.outside(() => addCount(query));
-      await query(`INSERT INTO item (n) VALUES (${n})`);
-    });
+    await service.atomic(
+      async () => {
+        const [{ n }] = await query(COUNT);
+        if ((runs += 1) === 1) await service.outside(() => addCount(query));
+        await query(`INSERT INTO item (n) VALUES (${n})`);
+      },
+      { attempts: Infinity },
+    );
     expect([runs, items()]).toEqual([2, "0,1"]);
   });
 

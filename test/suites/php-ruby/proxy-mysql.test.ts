@@ -28,7 +28,17 @@ describe.skipIf(isMissing("mysql") || FRAMEWORKS.some(isFrameworkMissing))("an o
     mkdirSync(folderOf(name));
     await mysql.create(name, ...TABLES, outboxDefinition("mariadb"));
     const application = ["env", "-C", folderOf(name), ...commandOf(name, database, place.application)];
-    const flags = ["--parts", "allowed", "--outbox", "outbox", "--atomic", "/orders", "--atomic-timeout-ms", "60s"];
+    const flags = [
+      "--parts",
+      "allowed",
+      "--outbox",
+      "outbox",
+      "--atomic",
+      "/orders",
+      "--atomic-attempts=1000",
+      "--atomic-timeout-ms",
+      "60s",
+    ];
     const callees = { [OTHER[name]]: places[OTHER[name]].front };
     await group
       .add(place, { database, callees, args: [...flags, "--", ...application], env: { WORKERS: "3" } })

@@ -116,7 +116,17 @@ describe.skipIf(isMissing("postgres") || FRAMEWORKS.some(isFrameworkMissing))("a
     const sidecar = group.add(place, {
       database,
       callees: setting === STOCK ? {} : { stock: places["stock"]!.front },
-      args: ["--atomic", "/orders", "--atomic-timeout-ms", "60s", "--times-stop-ms", "60s", "--", ...application],
+      args: [
+        "--atomic",
+        "/orders",
+        "--atomic-attempts=1000",
+        "--atomic-timeout-ms",
+        "60s",
+        "--times-stop-ms",
+        "60s",
+        "--",
+        ...application,
+      ],
       env: {
         SESSIONS: sessions,
         LIMITER: "database",

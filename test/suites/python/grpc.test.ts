@@ -46,7 +46,7 @@ describe.skipIf(isMissing("postgres"))("gRPC between languages", () => {
     await expect(service.transact(() => sell("aborted").then(refuse))).rejects.toThrow("no");
     faults.push(outage, conflict);
     expect(await service.transact(() => sell("down"))).toMatchObject({ reason: "NOT_JOINED", retryable: true });
-    expect(await service.transact(() => sell("node"))).toMatchObject({ value: "node" });
+    expect(await service.transact(() => sell("node"), { attempts: 2 })).toMatchObject({ value: "node" });
     faults.push(outage, conflict);
     expect([await sell("down"), await sell("python"), faults]).toEqual(["UNKNOWN", "python", []]);
     expect([await orders.items(), await stock.items()]).toEqual(["node,python", "node,python"]);

@@ -28,7 +28,7 @@ describe.skipIf(isMissing("mysql"))("Python on MySQL behind the proxy", () => {
     const place = places[name];
     const database = mysql.urlOf(name);
     await mysql.create(name, "CREATE TABLE orders (name varchar(36) PRIMARY KEY)");
-    const args = ["--parts", "allowed", "--atomic", "/orders", "--atomic-timeout-ms", "60s"];
+    const args = ["--parts", "allowed", "--atomic", "/orders", "--atomic-attempts=1000", "--atomic-timeout-ms", "60s"];
     const sidecar = group.add(place, { database, callees: { [other]: places[other].front }, args });
     const services = JSON.stringify({ [at(places[other].front)]: other });
     const program = [

@@ -32,10 +32,13 @@ export async function enlistedServices({ poolOf }: Cluster, client: Client) {
   // With its tickets from the begin, an order overlaps its PREPAREs.
   const optionsOfNext = () => ((count += 1) % 4 === 0 ? {} : { tickets: ["orders", "stock"] });
   return (id: string) =>
-    orders.transact(async () => {
-      await pools.orders.query(INSERT, [id]);
-      await orders.send("placed", id);
-      const response = await fetch(`${origin}/${id}`, { method: "POST" });
-      if (!response.ok) throw new Error(`The stock service answered ${response.status}.`);
-    }, optionsOfNext());
+    orders.transact(
+      async () => {
+        await pools.orders.query(INSERT, [id]);
+        await orders.send("placed", id);
+        const response = await fetch(`${origin}/${id}`, { method: "POST" });
+        if (!response.ok) throw new Error(`The stock service answered ${response.status}.`);
+      },
+      { attempts: Infinity, ...optionsOfNext() },
+    );
 }

@@ -53,7 +53,7 @@ describe.skipIf(isMissing("postgres"))("behind the proxy", () => {
       const folder = join(group.directory, `${name}-application`);
       mkdirSync(folder);
       applications.push(await startPuppet(command, folder, env));
-      const args = ["--atomic", "/orders", "--atomic-timeout-ms", "60s"];
+      const args = ["--atomic", "/orders", "--atomic-attempts=1000", "--atomic-timeout-ms", "60s"];
       await group.add(place, { database, callees: { [callee]: places[callee].front }, args }).start();
     };
     await Promise.all(NAMES.map(start));

@@ -127,7 +127,10 @@ export class Services {
     const others = this.names.filter((other) => other !== name);
     const callees = Object.fromEntries(others.map((other) => [other, this.portOf(other)]));
     // The enlisted service's sidecar only serves its database.
-    const args = name === "node" ? [] : ["--atomic", "/orders", "--atomic-at-once", "2", "--atomic-timeout-ms", "60s"];
+    const args =
+      name === "node"
+        ? []
+        : ["--atomic", "/orders", "--atomic-at-once", "2", "--atomic-attempts=1000", "--atomic-timeout-ms", "60s"];
     const sidecar = this.group.add(this.places[name], { database, callees, args });
     this.sidecars.set(name, sidecar);
     const commandFor = await this.build(name, database);

@@ -75,7 +75,7 @@ def orders(request: HttpRequest) -> HttpResponse:
         from nemcon.django import service
 
         key = {"key": request.GET["key"]} if "key" in request.GET else {}
-        service.transact(lambda _: order(request), **key)
+        service.transact(lambda _: order(request), attempts=100, **key)
     else:
         order(request)
     return HttpResponse(status=204)

@@ -74,9 +74,9 @@ func route(path string, run work) {
 func orderInCode(ctx context.Context, query url.Values) error {
 	run := func(ctx context.Context) error { return order(ctx, query) }
 	if query.Has("key") {
-		return nemcon.Transact(ctx, db, run, nemcon.WithKey(query.Get("key")))
+		return nemcon.Transact(ctx, db, run, nemcon.WithAttempts(100), nemcon.WithKey(query.Get("key")))
 	}
-	return nemcon.Transact(ctx, db, run)
+	return nemcon.Transact(ctx, db, run, nemcon.WithAttempts(100))
 }
 
 func order(ctx context.Context, query url.Values) error {

@@ -85,7 +85,7 @@ if (getenv('WAY') !== 'plain') {
 
 Route::post('/stock', fn (Request $request) => book($request, 1));
 Route::post('/orders', fn (Request $request) => getenv('WAY') === 'code'
-    ? Nemcon::transact(fn () => order($request), key: $request->query('key'))
+    ? Nemcon::transact(fn () => order($request), key: $request->query('key'), attempts: 100)
     : order($request));
 
 $kernel = $app->make(\Illuminate\Contracts\Http\Kernel::class);

@@ -29,7 +29,7 @@ async function handle({ url = "" }: IncomingMessage): Promise<void> {
   if (pathname === "/stock") return book(query, 1);
   if (WAY !== "code" || service === null) return order(query);
   const key = query.get("key");
-  const outcome = await service.transact(() => order(query), key === null ? {} : { key });
+  const outcome = await service.transact(() => order(query), { attempts: 100, ...(key !== null && { key }) });
   if (outcome.kind !== "committed") throw new Error(outcome.kind);
 }
 

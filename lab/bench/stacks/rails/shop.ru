@@ -32,7 +32,7 @@ end
 
 class ShopController < ActionController::API
   def orders
-    ENV["WAY"] == "code" ? Nemcon.transact(key: params[:key]) { order } : order
+    ENV["WAY"] == "code" ? Nemcon.transact(key: params[:key], attempts: 100) { order } : order
     head :no_content
   end
 

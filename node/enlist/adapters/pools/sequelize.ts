@@ -19,7 +19,6 @@ import { currentScope, unjoined } from "../../core/context.ts";
 import { markCallbacks } from "../../effects/local-context.ts";
 import type { Lending } from "./lending.ts";
 import { sizeOf, type FoundPool } from "./ports.ts";
-import { watchInstances } from "./sequelize-objects.ts";
 
 interface Queryable {
   query(sql: unknown, options?: object): unknown;
@@ -54,7 +53,6 @@ export function ofSequelize(sequelize: object, manager: SequelizeManager): Found
         return close();
       });
       markCallbacks(sequelize);
-      watchInstances(sequelize);
       onTransaction(sequelize, (transaction) => deferHooks(transaction, lending));
       if (prependsSearchPath(sequelize)) sendControlAlone(sequelize as Queryable);
       if (dialectName === "postgres") insertInSavepoints(sequelize, () => currentScope() !== undefined);

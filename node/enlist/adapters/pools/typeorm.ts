@@ -15,7 +15,6 @@ import { markCallbacks } from "../../effects/local-context.ts";
 import { invalid } from "../../options.ts";
 import type { Lending } from "./lending.ts";
 import type { FoundPool } from "./ports.ts";
-import { watchEntities } from "./typeorm-objects.ts";
 
 /** @throws NemconError INVALID_REQUEST */
 export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (pool: object) => FoundPool): FoundPool {
@@ -31,7 +30,6 @@ export function ofTypeOrm(dataSource: object, driver: TypeOrmDriver, findPool: (
     intercept: (lending) => {
       found.intercept(lending);
       markCallbacks(propertyOf(dataSource, "manager"));
-      watchEntities(dataSource);
       const obtainReplica = driver.obtainSlaveConnection.bind(driver);
       driver.obtainSlaveConnection = () => (currentScope() ? driver.obtainMasterConnection() : obtainReplica());
       const createRunner = driver.createQueryRunner.bind(driver);

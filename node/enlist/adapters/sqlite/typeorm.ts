@@ -17,7 +17,6 @@ import { meaningOfFacts } from "../../core/meaning.ts";
 import type { Lending } from "../pools/lending.ts";
 import type { FoundPool } from "../pools/ports.ts";
 import { deferCommitEvents } from "../pools/typeorm.ts";
-import { watchEntities } from "../pools/typeorm-objects.ts";
 import {
   NO_CHANGE,
   OWN_CONNECTION,
@@ -69,7 +68,6 @@ export function ofTypeOrmSqlite(dataSource: object, driver: TypeOrmSqliteDriver)
 type Borrow = () => Promise<QueryConnection>;
 
 function interceptRunners(dataSource: object, driver: TypeOrmSqliteDriver, lending: Lending, borrow: Borrow): void {
-  watchEntities(dataSource);
   const createShared = driver.createQueryRunner.bind(driver);
   const ofTransactions = new WeakMap<LocalMark, TypeOrmSqliteRunner>();
   let shared: TypeOrmSqliteRunner | undefined;

@@ -13,7 +13,6 @@ import {
   TICKET_HEADER,
   type CallAnswer,
 } from "../../../../runtime/base/values/index.ts";
-import { outsideCallHere } from "../outside.ts";
 import type { Callee, OnAnswer } from "../ports.ts";
 import { currentContext, withoutContext, within } from "../../core/context.ts";
 import {
@@ -73,14 +72,13 @@ export class OutgoingCall implements ChannelCall {
 
   start(metadata: GrpcMetadata, listener: CallListener): void {
     const { context } = this;
-    const { callee, name } = this.target;
+    const { callee } = this.target;
     const bound: CallListener = {
       onReceiveMetadata: (received) => within(context, () => listener.onReceiveMetadata(received)),
       onReceiveMessage: (message) => within(context, () => listener.onReceiveMessage(message)),
       onReceiveStatus: (status) => within(context, () => listener.onReceiveStatus(status)),
     };
     const [ticket] = metadata.get(TICKET_HEADER);
-    if (callee === null) within(context, () => outsideCallHere(name))?.([ticket]);
     if (callee === null || callee.isInvited(ticket)) this.send(metadata, bound);
     // The application may use the same metadata for other calls.
     else void this.sendWithTicket(callee, metadata.clone(), bound);

@@ -48,7 +48,7 @@ export class SecondCall {
   /** Fails a part that has used the table without seeing another part's changes. */
   async refuse(table: string): Promise<void> {
     const { scope, pool } = this;
-    const remedy = remedyOf(pool.options) ?? "The coordinator runs it again with a shared session.";
+    const remedy = remedyOf(pool.options) ?? "The calls need a shared session.";
     const why = `${unseenChanges(table)} ${remedy} If they use different rows, set independentCalls: true.`;
     scope.explain(new NemconError("INVALID_REQUEST", why, scope.failure === null ? {} : { cause: scope.failure }));
     if (this.canShare) await scope.report(pool, sharingRequest(why));

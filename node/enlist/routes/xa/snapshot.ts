@@ -66,7 +66,7 @@ export class PartSnapshot {
 
 function rerunFor(what: string): Error {
   const failure = new FailedCall(
-    `${SERIALIZABLE_RERUN} The request would read an old snapshot through ${what}, so its next run is serializable. A pool at read committed needs no such run.`,
+    `${SERIALIZABLE_RERUN} The request would read an old snapshot through ${what}. Give the pool the level read committed, or allow a second attempt, which is serializable.`,
   );
   return Object.assign(failure, { code: "40001" });
 }

@@ -4,7 +4,7 @@ import inspect
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
-from .._core.client import Transaction
+from .._core.client import Attempts, Transaction
 from .._core.context import ClientAttempt, ReadOnlyCall, after_decision, place, set_rollback_only, transaction_id
 from .._core.lazy import evaluated, finished
 from .._core.messages import Message, send
@@ -38,23 +38,27 @@ class BlockingService:
         work: Callable[[Transaction], T] = NOT_GIVEN,
         *,
         key: str | None = NOT_GIVEN,
+        attempts: int = 1,
         timeout_s: float = 30.0,
         shared: Sequence[str] = (),
     ) -> T:
-        """As `nemcon.transact`, with the ORM's statements in the transaction, and the key at the own participant."""
+        """
+        As `nemcon.transact`, with the ORM's statements in the transaction, and the key at the own participant.
+        The work runs once, unless `attempts` says that it can be repeated after a conflict.
+        """
         check_work("transact", work)
         self._require_sync("transact_async")
         self._refuse_open_transaction()
         await_ended_request()
-        return transact_own(self._source, scoped(work), timeout_s, given_key(key), shared=shared)
+        return transact_own(self._source, scoped(work), timeout_s, Attempts.given(attempts), given_key(key), shared=shared)
 
-    def atomic[T](self, work: Callable[[], T] = NOT_GIVEN, *, timeout_s: float = 30.0, shared: Sequence[str] = ()) -> T:
-        """Runs `work` in the running transaction, or else in a new one, where it may run again after a conflict."""
+    def atomic[T](self, work: Callable[[], T] = NOT_GIVEN, *, attempts: int = 1, timeout_s: float = 30.0, shared: Sequence[str] = ()) -> T:
+        """Runs `work` in the running transaction, or else in a new one, to which the options apply."""
         check_work("atomic", work)
         self._require_sync("atomic_async")
         scope = scope_to_join()
         if scope is None:
-            return self.transact(lambda _: work(), timeout_s=timeout_s, shared=shared)
+            return self.transact(lambda _: work(), attempts=attempts, timeout_s=timeout_s, shared=shared)
         with all_or_nothing(scope):
             value: T = evaluated(finished(work()))
             return value

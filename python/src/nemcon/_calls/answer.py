@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from .._errors import FAILURE_HEADER, ONCE_HEADER, ROLLBACK_HEADER, is_unavailable, printable
+from .._errors import FAILURE_HEADER, ROLLBACK_HEADER, is_unavailable, printable
 
 OF_OUTAGE = ("RESOURCE_FAILED", "COORDINATOR_UNREACHABLE", "PARTICIPANT_UNREACHABLE")
 
@@ -20,8 +20,6 @@ class Answer:
     was_repeated: bool = False
     # Whether the callee has reported a failure that the status does not show.
     hides_failure: bool = False
-    # The header Nemcon-Once.
-    once: str = ""
 
     @property
     def reason(self) -> str:
@@ -46,12 +44,7 @@ class Answer:
 
 
 def http_answer(status: int, headers: Mapping[str, str]) -> Answer:
-    return Answer(
-        status,
-        headers.get(FAILURE_HEADER, ""),
-        hides_failure=headers.get(ROLLBACK_HEADER) == "after-call",
-        once=headers.get(ONCE_HEADER, ""),
-    )
+    return Answer(status, headers.get(FAILURE_HEADER, ""), hides_failure=headers.get(ROLLBACK_HEADER) == "after-call")
 
 
 def no_answer(error: BaseException) -> Answer:

@@ -22,10 +22,11 @@ from .._errors import PROBE_TICKET, TICKET_HEADER, NemconError, TransactionAbort
 from .._gate.progress import CALL_HEADER
 from .._scope.scope import Scope
 from .answer import Answer, no_answer
-from .plain_call import Headers, PlainCall
 
 # A timeout of 0 would make a socket non-blocking.
 SHORTEST_S = 0.001
+
+Headers = list[tuple[Any, Any]]
 
 
 class NamedService(NamedTuple):
@@ -34,12 +35,13 @@ class NamedService(NamedTuple):
     proof: Proof | None
 
 
-class Call(PlainCall):
+class Call:
+    """Its methods take `send`, which sends the call, and `probe`, which sends it without a body, by HEAD."""
+
     def __init__(
         self, scope: Scope, service: NamedService, name: str, may_write: bool, accepted: frozenset[int]
     ) -> None:
         """`name` is the same for a call and its repeats."""
-        super().__init__(scope)
         self._scope = scope
         self._participant, self._proof = service
         self._name = name
@@ -51,7 +53,13 @@ class Call(PlainCall):
         self._deadline = math.inf
         self._is_probing = False
 
+    def run[T](self, send: Callable[[], T], probe: Callable[[], T], answer_of: Callable[[T], Answer]) -> T:
+        response = self.start(send, probe, answer_of)
+        self.finish(answer_of(response))
+        return response
+
     def start[T](self, send: Callable[[], T], probe: Callable[[], T], answer_of: Callable[[T], Answer]) -> T:
+        """If it returns, `finish` must follow."""
         if not self._enter():
             self._await_commit()
             return send()
@@ -104,7 +112,6 @@ class Call(PlainCall):
 
     def finish(self, answer: Answer) -> None:
         calls = self._scope.calls
-        super().finish(answer)
         if self._branch is None or self not in calls.under_way:
             pass
         elif self._is_probing:

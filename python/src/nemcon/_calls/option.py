@@ -26,7 +26,8 @@ def name_services(services: Services | None) -> None:
     if not isinstance(given, Mapping) or not all(isinstance(each, str) for each in given):
         raise NemconError("INVALID_REQUEST", MISTAKE)
     named = {checked_address(address): _named_service(address, entry) for address, entry in given.items()}
-    watch_clients()
+    if named:
+        _watch_clients()
     named_services.update(named)
 
 
@@ -39,8 +40,7 @@ def _named_service(address: str, entry: object) -> NamedService:
 
 
 @functools.cache
-def watch_clients() -> None:
-    """Also without named services, since a run that has sent a POST elsewhere must not be repeated."""
+def _watch_clients() -> None:
     for package in CLIENTS:
         # A client that can't be imported, such as pycurl without its libcurl, makes no calls.
         with suppress(ImportError):

@@ -8,9 +8,8 @@ from .._core.context import ReadOnlyCall, Run, current_run, place
 from .._core.statuses import ACCEPT_HEADER, accepted_statuses, may_write
 from .._errors import TICKET_HEADER, NemconError
 from .._scope.scope import Scope
-from .addresses import LOOPBACK, Address, address_of
+from .addresses import Address, address_of
 from .call import Call, NamedService
-from .plain_call import PlainCall
 
 CLIENT_TRANSACT = (
     "{} would commit by itself, since nemcon.transact gives a call no ticket. "
@@ -29,8 +28,8 @@ def is_in_transaction() -> bool:
     return current_run() is not None or isinstance(place.get(), ReadOnlyCall)
 
 
-def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> PlainCall | None:
-    """Returns a `Call` if the request needs a ticket, and None if it has no part in a transaction. Raises a refusal."""
+def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call | None:
+    """Returns None unless the request needs a ticket. Raises a refusal."""
     run, here = current_run(), place.get()
     called = address_of(url) if is_in_transaction() else None
     if isinstance(here, ReadOnlyCall) and may_write(method) and called and _service_at(called):
@@ -44,27 +43,17 @@ def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> PlainC
     if _is_invited(given.get(TICKET_HEADER.lower()), scope):
         if scope is not None:
             scope.calls.may_have_written |= writes
-        return PlainCall(run)
+        return None
     service = _service_at(called)
     if service is not None and scope is not None:
         return Call(scope, service, name, writes, _checked_accept(scope, given))
-    if scope is not None and called.host in LOOPBACK and called.port in scope.call_ports:
-        return PlainCall(run)
     if writes:
         if service is not None:
             raise _refusal(run, CLIENT_TRANSACT.format(name))
         similar = [str(address) for address in named_services if address.resembles(called)]
         if similar and (scope is None or scope.is_open):
             raise _refusal(run, UNNAMED.format(name, ", ".join(similar)))
-        # A path may hold a secret, as that of a webhook does.
-        run.note_lasting(f"{method} {called._replace(path='/')}".strip())
     return None
-
-
-def refusable_call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call | None:
-    """For a client that can't carry a ticket."""
-    call = call_to(method, url, headers)
-    return call if isinstance(call, Call) else None
 
 
 def text_of(value: object) -> str:

@@ -5,7 +5,7 @@ from typing import Any
 
 from aiohttp import BaseConnector
 
-from .services import refusable_call_to
+from .services import call_to
 
 
 def intercept() -> None:
@@ -14,7 +14,7 @@ def intercept() -> None:
 
     @functools.wraps(plain)
     async def connect(connector: Any, req: Any, *args: Any, **kwargs: Any) -> Any:
-        if call := refusable_call_to(req.method, str(req.url), req.headers.items()):
+        if call := call_to(req.method, str(req.url), req.headers.items()):
             await call.refuse_async("it was sent by aiohttp. Use httpx.")
         return await plain(connector, req, *args, **kwargs)
 

@@ -7,7 +7,7 @@ from urllib.parse import urljoin
 from curl_cffi.requests import AsyncSession, Headers, Session
 
 from .call import Call
-from .services import is_in_transaction, refusable_call_to
+from .services import call_to, is_in_transaction
 
 WHY = "it was sent by curl_cffi. Use requests or httpx, or pass a ticket with invite."
 
@@ -38,4 +38,4 @@ def _call_of(session: Any, method: str, url: str, options: dict[str, Any]) -> Ca
     headers = Headers(session.headers)
     headers.update(options.get("headers"))
     whole = urljoin(session.base_url or "", url)
-    return refusable_call_to(method.upper(), whole if "://" in whole else f"http://{whole}", headers.items())
+    return call_to(method.upper(), whole if "://" in whole else f"http://{whole}", headers.items())

@@ -12,11 +12,11 @@ from grpc.aio import _channel as _aio_channel
 
 from .._core.context import bind, within, without_context
 from .._core.patch import require_members
-from .._errors import FAILURE_HEADER, ONCE_HEADER
+from .._errors import FAILURE_HEADER
 from .answer import Answer
 from .call import Call
 from .grpc_status import REPEAT_TRAILER, http_status_of
-from .plain_call import PlainCall
+from .call import Call
 from .services import call_to, is_in_transaction
 
 TESTED = "1.86"
@@ -60,7 +60,7 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any], instead:
 Invoke = Callable[[Any, dict[str, Any]], Any]
 
 
-def _call_of(method: Any, metadata: Any) -> PlainCall | None:
+def _call_of(method: Any, metadata: Any) -> Call | None:
     """A target is `host:port`, which may follow `dns:` or `dns://server/`, or `ipv4:` with a list of addresses."""
     if hasattr(method, "_target"):
         target = method._target
@@ -82,13 +82,13 @@ def _as_stream(method: Any, kind: Any) -> Any:
     return stream
 
 
-def _probe(method: Any, call: PlainCall, options: dict[str, Any]) -> Any:
+def _probe(method: Any, call: Call, options: dict[str, Any]) -> Any:
     given = {name: value for name, value in _with_ticket(call, options).items() if name != "request"}
     with within(None):
         return _as_stream(method, _channel._StreamUnaryMultiCallable).future(iter(()), **given)
 
 
-def _with_ticket(call: PlainCall, options: dict[str, Any]) -> dict[str, Any]:
+def _with_ticket(call: Call, options: dict[str, Any]) -> dict[str, Any]:
     return {
         **options,
         "metadata": call.headers(options.get("metadata") or ()),
@@ -108,7 +108,6 @@ def _answer(code: Any, details: str | None, trailers: Any) -> Answer:
         by_name.get(FAILURE_HEADER.lower(), ""),
         f"answered {code.name}",
         REPEAT_TRAILER in by_name,
-        once=by_name.get(ONCE_HEADER.lower(), ""),
     )
 
 

@@ -7,7 +7,7 @@ from grpclib.client import Stream
 
 from .._core.patch import require_members
 from .addresses import url_of
-from .services import is_in_transaction, refusable_call_to
+from .services import call_to, is_in_transaction
 
 MEMBERS = ("Stream._channel._host", "Stream._channel._port", "Stream._method_name", "Stream._metadata")
 
@@ -22,7 +22,7 @@ def intercept() -> None:
             require_members("grpclib", "0.4", dict.fromkeys(MEMBERS, stream))
             # A channel to a Unix socket has no host.
             url = url_of("grpc", stream._channel._host or "", stream._channel._port, stream._method_name)
-            if call := refusable_call_to("", url, stream._metadata.items()):
+            if call := call_to("", url, stream._metadata.items()):
                 await call.refuse_async("it was sent by grpclib. Use grpcio.")
         await plain(stream, **options)
 

@@ -5,7 +5,7 @@ import functools
 from typing import Any
 
 from .answer import Answer, http_answer
-from .plain_call import PlainCall
+from .call import Call
 from .services import call_to
 
 
@@ -54,7 +54,7 @@ def _intercept_async(httpx: Any) -> None:
     httpx.AsyncHTTPTransport.handle_async_request = handle
 
 
-def _call_of(request: Any) -> PlainCall | None:
+def _call_of(request: Any) -> Call | None:
     return call_to(request.method, str(request.url), request.headers.raw)
 
 
@@ -65,7 +65,7 @@ def _read(httpx: Any, response: Any, body: bytes) -> Any:
     )
 
 
-def _with_ticket(request: Any, call: PlainCall, probe_body: Any = None) -> Any:
+def _with_ticket(request: Any, call: Call, probe_body: Any = None) -> Any:
     """A redirect copies the headers of the application's request, so that one must not get the ticket."""
     own = copy.copy(request)
     own.method, own.stream = (request.method, request.stream) if probe_body is None else ("HEAD", probe_body)

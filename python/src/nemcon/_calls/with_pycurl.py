@@ -9,7 +9,7 @@ from typing import Any
 
 import pycurl
 
-from .services import is_in_transaction, refusable_call_to, text_of
+from .services import call_to, is_in_transaction, text_of
 
 BODY_NAMES = ("POST", "POSTFIELDS", "COPYPOSTFIELDS", "HTTPPOST", "MIMEPOST", "UPLOAD", "PUT")
 BODY_OPTIONS = {getattr(pycurl, name) for name in BODY_NAMES if hasattr(pycurl, name)}
@@ -94,5 +94,5 @@ def _check_request(curl: Curl) -> None:
     lines = getattr(curl, "_nemcon_headers", ())
     headers = [(name, value.strip()) for name, _, value in (line.partition(":") for line in lines)]
     method = getattr(curl, "_nemcon_method", "") or ("POST" if getattr(curl, "_nemcon_has_body", False) else "GET")
-    if call := refusable_call_to(method, url if "://" in url else f"http://{url}", headers):
+    if call := call_to(method, url if "://" in url else f"http://{url}", headers):
         call.refuse("it was sent by pycurl. Use requests, httpx or urllib, or pass a ticket with invite.")

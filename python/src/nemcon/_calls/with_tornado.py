@@ -8,7 +8,7 @@ from tornado.httpclient import AsyncHTTPClient, HTTPRequest
 from tornado.simple_httpclient import SimpleAsyncHTTPClient
 
 from .._core.context import without_context
-from .services import is_in_transaction, refusable_call_to
+from .services import call_to, is_in_transaction
 
 
 def intercept() -> None:
@@ -26,7 +26,7 @@ def intercept() -> None:
                 return plain(client, request, raise_error, **options)
 
         given = request if isinstance(request, HTTPRequest) else HTTPRequest(request, **options)
-        call = refusable_call_to(given.method, given.url, dict(given.headers).items())
+        call = call_to(given.method, given.url, dict(given.headers).items())
         return send() if call is None else call.refuse_on_loop("it was sent by Tornado. Use httpx.", send)
 
     clients.fetch = fetch

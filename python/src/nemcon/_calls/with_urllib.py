@@ -10,7 +10,7 @@ from .._core.client import _opener
 from .._core.context import without_context
 from .addresses import url_of
 from .answer import http_answer
-from .services import call_to, is_in_transaction, refusable_call_to
+from .services import call_to, is_in_transaction
 
 
 def intercept() -> None:
@@ -65,7 +65,7 @@ def _check_request(connection: Any) -> None:
     scheme = "https" if connection.default_port == HTTPS_PORT else "http"
     url = url_of(scheme, connection._tunnel_host or connection.host, connection._tunnel_port or connection.port, path)
     try:
-        if call := refusable_call_to(method, url, [line.partition(": ")[::2] for line in lines]):
+        if call := call_to(method, url, [line.partition(": ")[::2] for line in lines]):
             call.refuse("it was sent by http.client. Use requests, httpx or urllib, or pass a ticket with invite.")
     except BaseException:
         # The connection's next request would send these headers first.

@@ -2,6 +2,7 @@
 
 import copy
 import json
+import math
 import os
 import random
 import re
@@ -20,7 +21,6 @@ from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, U
 
 from .._errors import (
     FAILURE_HEADER,
-    ONCE_HEADER,
     PROBE_TICKET,
     ROLLBACK_HEADER,
     TICKET_HEADER,
@@ -35,7 +35,7 @@ from .._errors import (
 )
 from .._gate.progress import CALL_HEADER, Progress
 from .admission import Admission, running
-from .context import client_attempt, current_request, current_run
+from .context import client_attempt, current_request
 from .credentials import tls_context, token_headers
 from .exchange import Exchange, current_exchange
 from .lazy import finished
@@ -55,10 +55,6 @@ REPEATED_ABORTS = ("CONFLICT", "COORDINATOR_RESTARTED", "BRANCH_LOST", "IDLE_TIM
 TLS_REFUSALS = (ssl.SSLError, ConnectionResetError, BrokenPipeError)
 # How often a transaction runs again for a call that the application has repeated. Each run resets the client's count.
 MOST_RERUNS_FOR_CALLS = 3
-NOT_REPEATED = (
-    "The work does not run again, since no rollback undoes this: {}. Put an effect into after_commit, and a call that "
-    "may be repeated into nemcon.outside(). Load objects within the function."
-)
 SHARED_RERUN = (
     "A transaction runs again, since its calls to {0} depend on each other. "
     'To save the first run, give transact the option shared=["{0}"] (docs/use/calls.md#flows).'
@@ -182,8 +178,8 @@ class Transaction:
         self._api = api
         self._ticket = ticket
         self._longest_wait_s = 0.0
-        # What the work has done that no rollback undoes.
-        self._lasting: list[str] = []
+        # Whether the application's own code has begun, so that this run takes one of the attempts.
+        self._has_worked = False
         # The option of `transact`, which the holder of a ticket does not know.
         self._shared: Sequence[str] | None = None
         self._headers = {} if ticket is None else {TICKET_HEADER: ticket}
@@ -318,8 +314,6 @@ class Branch:
             added = {name.capitalize(): value for name, value in self.transaction.headers(ticket).items()}
             own.unredirected_hdrs = {**request.unredirected_hdrs, **added}
             response, body = self.transaction._api.exchange(own)
-            if (once := response.headers.get(ONCE_HEADER)) and (run := current_run()):
-                run.note_lasting(once)
             status = counted_status(response.status, response.headers.get(ROLLBACK_HEADER) == "after-call")
             if status >= 300 and status not in accepted:
                 raise HTTPError(request.full_url, response.status, response.reason, response.headers, BytesIO(body))
@@ -386,6 +380,22 @@ def _failure_of(error: BaseException) -> tuple[str, str]:
     return f"it raised {type(error).__name__}.", ""
 
 
+@dataclass(frozen=True)
+class Attempts:
+    """How often the work may run. More than once is the application's promise that its work can be repeated."""
+
+    most: float = math.inf
+    # What an abort's detail advises when they are used up.
+    remedy: str = ""
+
+    @staticmethod
+    def given(most: int) -> Attempts:
+        if type(most) is not int or most < 1:
+            raise NemconError("INVALID_REQUEST", "attempts is a whole number of at least 1.")
+        more = "Raise the option attempts for more runs."
+        return Attempts(most, more if most > 1 else "If the work can be repeated, set the option attempts.")
+
+
 def run_transaction[T](
     api: _Api,
     admission: Admission,
@@ -393,7 +403,7 @@ def run_transaction[T](
     key: str | None,
     key_at: str | None,
     shared: Sequence[str],
-    always_repeats: bool = False,
+    attempts: Attempts,
     exchange: Exchange | None = None,
 ) -> T:
     if not isinstance(shared, (list, tuple)):
@@ -411,7 +421,7 @@ def run_transaction[T](
     exchange = exchange or current_exchange()
     with admission.entered():
         try:
-            return _run_until_decided(api, admission, work, key, key_at, shared, runs, always_repeats, exchange)
+            return _run_until_decided(api, admission, work, key, key_at, shared, runs, attempts, exchange)
         except NemconError as error:
             if error.reason == "NOT_JOINED":
                 drop_proofs()
@@ -427,7 +437,7 @@ def _run_until_decided[T](
     key_at: str | None,
     shared: Sequence[str],
     runs: FailedRuns,
-    always_repeats: bool,
+    attempts: Attempts,
     exchange: Exchange,
 ) -> T:
     sharing = {"shared": shared} if shared else {}
@@ -435,6 +445,7 @@ def _run_until_decided[T](
     headers |= exchange.begin_headers()
     failures = 0
     outages = 0
+    worked = 0
     # A retry names its first attempt.
     retry: dict[str, int] = {}
     while True:
@@ -465,17 +476,17 @@ def _run_until_decided[T](
             runs.note(ending, has_begun=transaction is not None)
             if not isinstance(ending, NemconError) or not (ending.retryable or ending.reason == "KEY_IN_PROGRESS"):
                 raise
-            if transaction is not None and transaction._lasting and not always_repeats:
-                ending.retryable = ending._is_unavailable = False
-                ending.detail = f"{ending.detail.rstrip('.')}. {NOT_REPEATED.format(transaction._lasting[0])}"
-                ending.args = (ending.reason, ending.detail)
-                raise
             if ending.reason == "NOT_JOINED":
                 outages += 1
                 if not ending._was_repeated or outages > MOST_RERUNS_FOR_CALLS:
                     raise
                 # A service that is down needs longer pauses than a conflict: the first is about 100 ms.
                 failures = max(failures, 4)
+            worked += transaction is not None and transaction._has_worked
+            if worked >= attempts.most:
+                ending.detail = f"{ending.detail.rstrip('.')}. {attempts.remedy}".strip()
+                ending.args = (ending.reason, ending.detail)
+                raise
             failures += 1
             if not api.pause(failures, 0.25 if ending.reason == "CONFLICT" else 1.0):
                 raise
@@ -483,7 +494,7 @@ def _run_until_decided[T](
 
 def _run_once[T](transaction: Transaction, work: Callable[[Transaction], T], is_keyed: bool) -> T:
     try:
-        with client_attempt(transaction.id, transaction._lasting):
+        with client_attempt(transaction.id):
             value = finished(work(transaction))
         transaction._check()
         transaction._api.left_s()

@@ -28,21 +28,7 @@ class RequestJoin(Protocol):
     def shared_join(self, url: str | None, timeout_s: float) -> AbstractContextManager[Any]: ...
 
 
-class Run:
-    """Work that a caller or `transact` repeats after a conflict, unless it has done what no rollback undoes."""
-
-    def __init__(self, around: Run | None) -> None:
-        self.around = around
-        # Each entry names a call or a model. Their number says whether an inner run has added one.
-        self.lasting: list[str] = []
-
-    def note_lasting(self, what: str) -> None:
-        self.lasting.append(what)
-        if self.around is not None:
-            self.around.note_lasting(what)
-
-
-class JoinedRequest(Run, ABC):
+class JoinedRequest(ABC):
     """What the package's public functions need of a scope."""
 
     transaction_id = ""
@@ -90,16 +76,13 @@ class JoinedRequest(Run, ABC):
     def after_decision(self, work: Callable[[Outcome], object]) -> None: ...
 
 
-class ClientAttempt(Run):
+class ClientAttempt:
     """One run of the function of `transact`, in which an enlisted database does not join by itself."""
 
     def __init__(self, outer: Place, transaction_id: str) -> None:
-        super().__init__(current_run())
         self.transaction_id = transaction_id
         self.outer = outer
         self.is_over = False
-        # The ORM's objects that this run has made or loaded, or None if a repeat does not meet any other.
-        self.own_objects: weakref.WeakSet[Any] | None = weakref.WeakSet()
 
 
 class ReadOnlyCall:
@@ -128,6 +111,7 @@ class ReadOnlyCall:
             self.is_open = False
 
 
+type Run = JoinedRequest | ClientAttempt
 # "plain" is a request without a ticket, or `outside()`. None is code that belongs to no request.
 type Place = JoinedRequest | ClientAttempt | ReadOnlyCall | Literal["plain"] | None
 
@@ -145,14 +129,6 @@ def current_request() -> JoinedRequest | None:
 def current_run() -> Run | None:
     here = place.get()
     return here if isinstance(here, JoinedRequest) or (isinstance(here, ClientAttempt) and not here.is_over) else None
-
-
-def current_attempt() -> ClientAttempt | None:
-    """The run of `transact` around the running code, also from within its scope or a block of `outside()`."""
-    run = current_run() or request_around.get()
-    while run is not None and not isinstance(run, ClientAttempt):
-        run = run.around
-    return run
 
 
 @contextmanager
@@ -185,7 +161,7 @@ class _Outside(AbstractContextManager[None]):
 def outside() -> _Outside:
     """
     The calls of this block, and the connections that it opens, commit by themselves, whatever the caller decides.
-    They may be repeated after a conflict. As a decorator it covers each call of a plain function.
+    As a decorator it covers each call of a plain function.
     """
     return _Outside()
 
@@ -243,20 +219,15 @@ def bind[**P, T](job: Callable[P, T]) -> Callable[P, T]:
 
 
 @contextmanager
-def client_attempt(transaction_id: str, lasting: list[str]) -> Iterator[None]:
-    """
-    Adds to `lasting` what the block has done that no rollback undoes.
-    Within a request that has a ticket, statements go on joining that request.
-    """
+def client_attempt(transaction_id: str) -> Iterator[None]:
+    """Within a request that has a ticket, statements go on joining that request."""
     attempt = ClientAttempt(place.get(), transaction_id)
     run = current_request() or attempt
-    earlier = len(run.lasting)
     try:
         with within(run):
             yield
     finally:
         attempt.is_over = True
-        lasting += run.lasting[earlier:]
 
 
 def after_decision(work: Callable[[Outcome], object]) -> None:

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any
 
-from .._core.client import Transaction
-from .._core.context import current_attempt, without_context
+from .._core.client import Attempts, Transaction
+from .._core.context import without_context
 from .._core.exchange import Exchange, current_exchange
 from .._core.source import Source
 from .._core.statuses import may_write
@@ -31,6 +31,8 @@ UNREPLAYED_STATUSES = (401, 403)
 LAST_ROUND = 15
 VALUE_LENGTH = 65_536
 REPLAYED = ("Idempotent-Replayed", "true")
+# A handler is not written to run twice for one request, so the retry is left to its caller.
+ONCE = Attempts(1)
 RETRY = ("Retry-After", "1")
 
 
@@ -96,9 +98,9 @@ class KeyedRequest:
                     self._source,
                     run.work,
                     self.options.timeout_s,
+                    ONCE,
                     key,
-                    run.refuse_rerun,
-                    self.options.shared,
+                    shared=self.options.shared,
                     exchange=run.exchange,
                 )
             except _RolledBack:
@@ -125,7 +127,7 @@ def answer_atomically(source: Source, handle: Callable[[Scope, str], Answer]) ->
     try:
         with suppress(_RolledBack), without_context():
             transact_own(
-                source, run.work, options.timeout_s, None, run.refuse_rerun, options.shared, exchange=run.exchange
+                source, run.work, options.timeout_s, ONCE, shared=options.shared, exchange=run.exchange
             )
     except NemconError as error:
         return run.refusal_for(error).answer
@@ -144,21 +146,11 @@ class _Run:
         self._fingerprint = fingerprint
         self._handle = handle
         self._scope: Scope | None = None
-        self._transaction: Transaction | None = None
-
-    def refuse_rerun(self, _: Transaction) -> None:
-        """A handler is not written to run twice for one request, so the retry is left to its caller."""
-        if self._transaction is not None:
-            ending = self._transaction._ending
-            raise ending if isinstance(ending, NemconError) else NemconError("CONFLICT", "The key was taken.", True)
 
     def work(self, scope: Scope, ticket: str, transaction: Transaction) -> dict[str, Any]:
         self._scope = scope
-        self._transaction = transaction
+        transaction._has_worked = True
         scope.rollback_statuses = REPEATED_STATUSES if self._fingerprint else ()
-        if attempt := current_attempt():
-            # The client's repeat is a new request, which loads its objects again.
-            attempt.own_objects = None
         try:
             self.answer = self._handle(scope, ticket)
         except Exception:

@@ -186,6 +186,6 @@ class OtherParts:
         return [_OwnUse(*row) for row in self._database.rows(query)]
 
     def _unseen(self, table: str, what: str) -> Unseen:
-        rerun = "The coordinator runs it again with a shared session."
+        rerun = "The calls need a shared session."
         remedy = f"{rerun if self._source.can_share else NEEDS_SIDECAR} For different rows, set independent_calls."
         return Unseen("INVALID_REQUEST", f"This call uses the table {table}, and {what}. {remedy}")

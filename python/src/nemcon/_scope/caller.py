@@ -1,6 +1,5 @@
 """What the headers of a request with a ticket say about its caller."""
 
-import re
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -15,8 +14,6 @@ class Caller:
     call: str
     # The failing statuses with which the caller goes on.
     accepted: frozenset[int]
-    # The ports on loopback at which the sidecar's proxy gives a call its ticket.
-    call_ports: frozenset[int]
 
     @staticmethod
     def of(header: Callable[[str], str | None], accept: str | None) -> Caller:
@@ -25,5 +22,4 @@ class Caller:
         # nemcon's senders refuse a malformed list. From any other sender it accepts nothing.
         with suppress(NemconError):
             accepted = accepted_statuses(accept)
-        ports = re.findall("[0-9]{1,5}", header("nemcon-call-ports") or "")
-        return Caller(header("nemcon-call") or "", accepted, frozenset(map(int, ports)))
+        return Caller(header("nemcon-call") or "", accepted)

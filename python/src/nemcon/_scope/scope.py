@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 from .._core.client import Branch
-from .._core.context import JoinedRequest, Outcome, current_run, place, within, without_context
+from .._core.context import JoinedRequest, Outcome, place, within, without_context
 from .._core.lazy import finished
 from .._core.response import has_graphql_errors, response_of
 from .._core.source import OTHER_COORDINATOR, Source
@@ -17,7 +17,6 @@ from .._effects.claims import Effect, Effects
 from .._effects.decision import Decision
 from .._effects.join import Join
 from .._errors import (
-    ONCE_HEADER,
     ROLLBACK_HEADER,
     NemconError,
     SerializableRerun,
@@ -26,7 +25,6 @@ from .._errors import (
     is_cancellation,
     is_shared,
     name_transaction,
-    printable,
 )
 from .._gate.waiting import is_on_event_loop
 from .._routes.mysql_route import MysqlRoute
@@ -44,10 +42,6 @@ LEFT_OPEN = (
     "The request left a local transaction open. Commit it, or close its session. "
     "The work of atomic, transact or consume must do so before it returns."
 )
-NOT_SAVED_AGAIN = (
-    "The work has run again, and has not saved the {} of a {} again. That object is older than the transaction. "
-    "Load or make it, and change it, within the work."
-)
 RESPONSE_BYTES = 1 << 20
 
 
@@ -59,24 +53,17 @@ class Scope(JoinedRequest):
         """
         `caller` is None for a call of `join`. `own` is the service's branch, if the service has begun the transaction.
         """
-        # A server may start a request in the context of an earlier one.
-        super().__init__(current_run() if caller is None else None)
         self.source = source
         self.effects = Effects(is_own_transaction=own is not None)
         self.join = Join(self.effects, source.options.url, own)
         self.calls = ScopeCalls(own)
         self.atomic_blocks: set[object] = set()
-        # These prepare the ORM's older objects for a rerun, which has to save these attributes of those that it uses.
-        self.rewinds: list[Callable[[Scope], None]] = []
-        self.unused_objects: set[object] = set()
-        self.unsaved: dict[Any, set[str]] = {}
         self._settings_at_join: dict[str, str] = {}
         self.has_lost_connection = False
         # Whether a statement has failed in its wait for a lock.
         self.has_met_lock = False
         self._call = None if caller is None else caller.call
         self.accepted = frozenset() if caller is None else caller.accepted
-        self.call_ports = frozenset() if caller is None else caller.call_ports
         # The statuses that roll the request back even if it has made no call.
         self.rollback_statuses: tuple[int, ...] = ()
         self._own = own
@@ -149,10 +136,9 @@ class Scope(JoinedRequest):
 
     def response_headers(self, status: int) -> list[tuple[str, str]]:
         """Tells the proxy and the caller what the status does not show."""
-        once = [(ONCE_HEADER, printable(what)) for what in self.lasting[:1]]
         if self.is_rollback_only and status < 500:
-            return [*once, (ROLLBACK_HEADER, "always")]
-        return [*once, (ROLLBACK_HEADER, "after-call")] if self.hides_failure and status < 400 else once
+            return [(ROLLBACK_HEADER, "always")]
+        return [(ROLLBACK_HEADER, "after-call")] if self.hides_failure and status < 400 else []
 
     def hold(self, chunk: bytes) -> None:
         """Counts a chunk of the response. One chunk may have any size, since it is in memory already."""
@@ -311,9 +297,6 @@ class Scope(JoinedRequest):
                 self.failure = NemconError("NOT_MINE", f"This call can't ask for a shared session. {OTHER_COORDINATOR}")
 
     def _prepare(self, route: Route) -> None:
-        for state, names in self.unsaved.items():
-            if names and state not in self.unused_objects:
-                raise self.refuse(NOT_SAVED_AGAIN.format(min(names), state.class_.__name__))
         self.calls.seal()
         if route.others is not None:
             route.others.check_earlier()

@@ -18,7 +18,7 @@ def check_work(name: str, work: object) -> None:
     if is_decorator or not callable(work):
         raise TypeError(
             f"service.{name} is neither a context manager nor a decorator. "
-            f"Call service.{name}(work) with a function, which may run again after a conflict."
+            f"Call service.{name}(work) with a function."
         )
 
 

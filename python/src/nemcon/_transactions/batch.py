@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from .._core.client import Transaction
+from .._core.client import Attempts, Transaction
 from .._core.messages import Message, received
 from .._core.source import Source
 from .._errors import NemconError, is_passing
@@ -66,7 +66,7 @@ class Attempt:
                 self._was_too_slow = self._used_share() >= TIMED_OUT_SHARE and not is_excused
 
         try:
-            transact_own(self._source, work, self._timeout_s, before_join=take_first, always_repeats=True)
+            transact_own(self._source, work, self._timeout_s, Attempts(), before_join=take_first)
         except Exception as error:
             return self._judge(error)
         return Handled("taken")

@@ -2,9 +2,8 @@
 
 from collections.abc import Callable, Sequence
 
-from .._calls.option import watch_clients
 from .._core.admission import Admission
-from .._core.client import Transaction, _Api, run_transaction
+from .._core.client import Attempts, Transaction, _Api, run_transaction
 
 
 def transact[T](
@@ -24,5 +23,4 @@ def transact[T](
     It waits for room in an enlisted pool before it begins, and raises OVERLOADED if there is none in time.
     At the participants in `shared`, all calls use one database session from the first run on.
     """
-    watch_clients()
-    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at, shared)
+    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at, shared, Attempts())

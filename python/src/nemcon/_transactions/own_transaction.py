@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from .._core.admission import Admission
-from .._core.client import Transaction, _Api, run_transaction
+from .._core.client import Attempts, Transaction, _Api, run_transaction
 from .._core.exchange import Exchange
 from .._core.lazy import evaluated, finished
 from .._core.source import Source
@@ -24,6 +24,7 @@ def participant_of(source: Source) -> str:
 def scoped[T](work: Callable[[Transaction], T]) -> ScopedWork[T]:
     def run(scope: Scope, ticket: str, transaction: Transaction) -> T:
         with scope.reporting(), scope.entered(ticket):
+            transaction._has_worked = True
             value: T = evaluated(finished(work(transaction)))
             return value
 
@@ -34,15 +35,13 @@ def transact_own[T](
     source: Source,
     work: ScopedWork[T],
     timeout_s: float,
+    attempts: Attempts,
     key: str | None = None,
     before_join: Callable[[Transaction], object] | None = None,
     shared: Sequence[str] = (),
-    always_repeats: bool = False,
     exchange: Exchange | None = None,
 ) -> T:
-    """With `always_repeats`, the work also runs again after it has done what no rollback undoes."""
     participant = participant_of(source)
-    rewinds: list[Callable[[Scope], None]] = []
 
     def run(transaction: Transaction) -> T:
         if before_join is not None:
@@ -50,9 +49,6 @@ def transact_own[T](
         branch = transaction.on(participant)
         ticket = branch._new_ticket()
         scope = Scope(source, own=branch)
-        scope.rewinds = rewinds
-        for rewind in reversed(rewinds):
-            rewind(scope)
         try:
             return work(scope, ticket, transaction)
         except Exception as error:
@@ -72,4 +68,4 @@ def transact_own[T](
 
     admission = Admission(run, timeout_s, source, has_key=key is not None)
     api = _Api(source.options.url, timeout_s)
-    return run_transaction(api, admission, run, key, participant, shared, always_repeats, exchange)
+    return run_transaction(api, admission, run, key, participant, shared, attempts, exchange)

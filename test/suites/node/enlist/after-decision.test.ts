@@ -129,12 +129,15 @@ describe.skipIf(isMissing("postgres"))("afterDecision", () => {
     const told: string[] = [];
     const conflict = () => Promise.reject(Object.assign(new Error(), { code: "40001" }));
     let attempts = 0;
-    await service.transact(async (tx) => {
-      attempts += 1;
-      service.afterDecision((outcome) => told.push(outcome));
-      await withLock("last", turns);
-      if (attempts === 1) await tx.on("shop").invite(conflict).catch(String);
-    });
+    await service.transact(
+      async (tx) => {
+        attempts += 1;
+        service.afterDecision((outcome) => told.push(outcome));
+        await withLock("last", turns);
+        if (attempts === 1) await tx.on("shop").invite(conflict).catch(String);
+      },
+      { attempts: Infinity },
+    );
     await service.drain();
     expect(told).toEqual(["aborted", "committed"]);
   });
@@ -264,7 +267,7 @@ describe.skipIf(isMissing("postgres"))("with a cluster of its own", () => {
         if (holder === "the caller") await put("a");
         else expect((await fetch(url)).status).toBe(200);
       };
-      const { kind } = await service.transact(work, { tickets: ["shop"], timeoutMs: 200_000 });
+      const { kind } = await service.transact(work, { attempts: Infinity, tickets: ["shop"], timeoutMs: 200_000 });
       expect([kind, await items()]).toEqual(["committed", "a"]);
     },
   );

@@ -239,11 +239,14 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     await sql("INSERT INTO item VALUES ('a')");
     const { service, value, joined, put } = replica({ isolation: "repeatable read" });
     let runs = 0;
-    await service.transact(async () => {
-      await value("TABLE item");
-      if ((runs += 1) === 1) await sql("UPDATE item SET n = 1");
-      await value("UPDATE item SET n = n + 1").catch(String);
-    });
+    await service.transact(
+      async () => {
+        await value("TABLE item");
+        if ((runs += 1) === 1) await sql("UPDATE item SET n = 1");
+        await value("UPDATE item SET n = n + 1").catch(String);
+      },
+      { attempts: Infinity },
+    );
     expect([runs, await items()]).toEqual([2, "a=2"]);
     for (const end of ["commit", "abort"] as const) {
       const [, late] = await joined(end, () => AsyncResource.bind(() => put(end).catch(String)));

@@ -61,7 +61,9 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
       own.callee.put(text).then(() => hooks.after(text, call)),
     );
     const caller = own.naming({ [`grpc://${address}/shop.Shop`]: "called" });
-    return { ...own, ...grpcClient(address, clientOptions), address, hooks, caller, transact: caller.service.transact };
+    const transact: typeof caller.service.transact = (work, options) =>
+      caller.service.transact(work, { attempts: Infinity, ...options });
+    return { ...own, ...grpcClient(address, clientOptions), address, hooks, caller, transact };
   }
 
   test("gRPC calls that wait for one connection, with the same metadata, each follow their own transaction", async () => {
@@ -116,21 +118,6 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     const { sell } = grpcClient(address);
     const outcome = await naming({ [`grpc://${address}`]: "called" }).service.transact(() => sell("a"));
     expect([outcome, await items()]).toMatchObject([{ kind: "aborted", detail: saying("was not sent") }, ""]);
-  });
-
-  test("a gRPC call to another address keeps the work from running again, and so does one of a gRPC callee", async () => {
-    const { transact, sell, hooks, callee, caller } = await overGrpc();
-    const charged: string[] = [];
-    const provider = grpcClient(await serveGrpc([], async (text) => charged.push(text)));
-    hooks.after = () => provider.sell("by the callee").then(() => callee.pool.query(CONFLICT));
-    const outcomes = [
-      await transact(() => provider.sell("own").then(() => caller.pool.query(CONFLICT))),
-      await transact(() => sell("a")),
-    ];
-    expect(outcomes).toMatchObject(
-      outcomes.map(() => ({ reason: "CONFLICT", retryable: false, detail: saying(SELL) })),
-    );
-    expect(charged).toEqual(["own", "by the callee"]);
   });
 
   test("a gRPC callee answers only after its part has ended, and a careless caller can't commit a failed call", async () => {
@@ -346,14 +333,20 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     const { url, service, retrying, items } = await behindGateway(refusals);
     const passing = { reason: "NOT_JOINED", retryable: true };
     expect([
-      await service.transact(() => fetch(`${url}/c`).then(() => fetch(`${url}/c/other`))),
+      await service.transact(() => fetch(`${url}/c`).then(() => fetch(`${url}/c/other`)), { attempts: Infinity }),
       refusals.length,
     ]).toMatchObject([passing, 7]);
     expect([await service.transact(retrying, { attempts: 1 }), refusals.length]).toMatchObject([passing, 6]);
-    expect([await service.transact(retrying), refusals.length]).toMatchObject([passing, 2]);
-    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1"]);
+    expect([await service.transact(retrying, { attempts: Infinity }), refusals.length]).toMatchObject([passing, 2]);
+    expect([(await service.transact(retrying, { attempts: Infinity })).kind, await items()]).toEqual([
+      "committed",
+      "/c?1",
+    ]);
     refusals.push(500);
-    expect(await service.transact(retrying)).toMatchObject({ reason: "NOT_JOINED", retryable: false });
+    expect(await service.transact(retrying, { attempts: Infinity })).toMatchObject({
+      reason: "NOT_JOINED",
+      retryable: false,
+    });
   });
 
   test.for(Object.entries(POSTS))("a repeat by %s after a gateway's refusal runs the work again", async ([, post]) => {
@@ -364,12 +357,20 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
       runs += 1;
       if ((await post(`${url}/c`, "a")) !== 200) await post(`${url}/c`, "a");
     };
-    expect([(await service.transact(retrying)).kind, runs, await items()]).toEqual(["committed", 3, "/c"]);
+    expect([(await service.transact(retrying, { attempts: Infinity })).kind, runs, await items()]).toEqual([
+      "committed",
+      3,
+      "/c",
+    ]);
     gateway.refusesProbes = false;
     refusals.push(408);
-    expect([(await service.transact(retrying)).kind, runs, await items()]).toEqual(["committed", 5, "/c"]);
+    expect([(await service.transact(retrying, { attempts: Infinity })).kind, runs, await items()]).toEqual([
+      "committed",
+      5,
+      "/c",
+    ]);
     refusals.push(429);
-    await expect(service.transact(() => post(`${url}/c`, "a"))).rejects.toThrow("answered 429");
+    await expect(service.transact(() => post(`${url}/c`, "a"), { attempts: Infinity })).rejects.toThrow("answered 429");
   });
 
   test("a gRPC call that is repeated after a gateway's refusal runs the work again", async () => {
@@ -386,12 +387,17 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     );
     const { sell } = grpcClient(address);
     const { service } = naming({ [`grpc://${address}`]: "called" });
-    const outcome = await service.transact(async () => (await sell("a")) !== "RESOURCE_EXHAUSTED" || sell("a"));
+    const outcome = await service.transact(async () => (await sell("a")) !== "RESOURCE_EXHAUSTED" || sell("a"), {
+      attempts: Infinity,
+    });
     expect([outcome.kind, refusals < 0, await items()]).toEqual(["committed", true, "a"]);
   });
 
   test("a service that has written before its 429 keeps only the repeat's write", async () => {
     const { service, retrying, items } = await behindGateway([], [429]);
-    expect([(await service.transact(retrying)).kind, await items()]).toEqual(["committed", "/c?1"]);
+    expect([(await service.transact(retrying, { attempts: Infinity })).kind, await items()]).toEqual([
+      "committed",
+      "/c?1",
+    ]);
   });
 });

@@ -352,36 +352,6 @@ describe.skipIf(isMissing("postgres"))("effects", () => {
     ]);
   });
 
-  test.for<[string, string, (item: Untyped, run: number) => unknown]>([
-    ["updated", "a=2", (item) => item.update({ n: 2 })],
-    ["updated, and then reloaded", "a=2", (item) => item.update({ n: 2 }).then(() => item.reload())],
-    ["reloaded, and then updated", "a=2", (item) => item.reload().then(() => item.update({ n: 2 }))],
-    ["raised twice", "a=4", (item) => item.update({ n: item.n + 2 }).then(() => item.update({ n: item.n + 2 }))],
-    ["updated if needed", "a=2", (item) => item.n === 0 && item.update({ n: 2 })],
-    ["left alone by the rerun", "a", (item, run) => run === 1 && item.update({ n: 2 })],
-    ["built before", "a,b=2", (item) => item.save()],
-    ["changed before", "a", (item) => item.save()],
-  ])("a rerun loses no change of an older instance: %s", async ([way, rows, change]) => {
-    const { url, asCaller, items } = shop();
-    const { Sequelize, TEXT, INTEGER } = need("sequelize");
-    const sequelize = new Sequelize(url, { logging: false, define: { timestamps: false, freezeTableName: true } });
-    onTestFinished(() => sequelize.close());
-    const Item = sequelize.define("item", { id: { type: TEXT, primaryKey: true }, n: INTEGER });
-    const service = enlist(sequelize, asCaller);
-    await Item.create({ id: "a", n: 0 });
-    const item = way === "built before" ? Item.build({ id: "b" }) : await Item.findByPk("a");
-    if (way.endsWith("before")) item.n = 2;
-    let runs = 0;
-    const work = async () => {
-      runs += 1;
-      await change(item, runs);
-      if (runs === 1) await sequelize.query("DO 'BEGIN RAISE serialization_failure; END'");
-      return "done";
-    };
-    expect(await service.atomic(work).catch(String)).toContain(way === "changed before" ? "item.n again" : "done");
-    expect(await items()).toBe(rows);
-  });
-
   test("TypeORM's subscribers hear the decision, and can query through their event", async () => {
     const { url, calling } = shop();
     const source = await new (need("typeorm").DataSource)({ type: "postgres", url }).initialize();

@@ -174,14 +174,19 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
   test("a service that is called back sees its own writes, and so does a caller after its call", async () => {
     const { a, b, items } = open();
     const url = await served(b, () => b.value("INSERT INTO line VALUES ('order')"));
-    const calledBack = await a.service.transact((tx) => a.put("order").then(() => tx.on("carts").fetch(url)));
+    const calledBack = await a.service.transact((tx) => a.put("order").then(() => tx.on("carts").fetch(url)), {
+      attempts: Infinity,
+    });
     expect([calledBack.kind, await items()]).toEqual(["committed", "order"]);
     for (const before of [() => Promise.resolve(), () => a.value("SELECT 1")]) {
-      const readBack = await a.service.transact(async (tx) => {
-        await before();
-        await tx.on("carts").invite((ticket) => b.service.join(ticket, () => b.put("theirs")));
-        return (await a.pool.query("SELECT id FROM item")).rows[0].id;
-      });
+      const readBack = await a.service.transact(
+        async (tx) => {
+          await before();
+          await tx.on("carts").invite((ticket) => b.service.join(ticket, () => b.put("theirs")));
+          return (await a.pool.query("SELECT id FROM item")).rows[0].id;
+        },
+        { attempts: Infinity },
+      );
       expect([readBack, await items()]).toMatchObject([{ value: "theirs" }, "theirs"]);
     }
   });
@@ -285,11 +290,14 @@ describe.skipIf(isMissing("postgres"))("flows", () => {
   test("a read sees another call's write if it is rolled back, or began beside that call", async () => {
     const { flow, a, b, items } = open();
     const COUNT = "SELECT count(*) FROM item";
-    const undone = await a.service.transact(async (tx) => {
-      await a.value("SELECT 1");
-      await tx.on("carts").invite((ticket) => b.service.join(ticket, () => b.put("theirs")));
-      return a.local(async (db) => Promise.reject(new Error(String(await a.value(COUNT, db))))).catch(String);
-    });
+    const undone = await a.service.transact(
+      async (tx) => {
+        await a.value("SELECT 1");
+        await tx.on("carts").invite((ticket) => b.service.join(ticket, () => b.put("theirs")));
+        return a.local(async (db) => Promise.reject(new Error(String(await a.value(COUNT, db))))).catch(String);
+      },
+      { attempts: Infinity },
+    );
     expect([undone, await items()]).toMatchObject([{ value: "Error: 1" }, "theirs"]);
     const beside = await flow((call) => call(a, () => call(b, () => b.put("cart")).then(() => a.value(COUNT))));
     expect([beside, await items()]).toMatchObject([{ value: "1", runs: 2 }, "cart"]);

@@ -53,10 +53,13 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       const holder = await pool.connect();
       await holder.query("BEGIN; UPDATE item SET n = 1");
       let runs = 0;
-      const raising = service.transact(async () => {
-        runs += 1;
-        await pool.query(update, [Number(await value("SELECT n FROM item")) + 1]).catch(String);
-      });
+      const raising = service.transact(
+        async () => {
+          runs += 1;
+          await pool.query(update, [Number(await value("SELECT n FROM item")) + 1]).catch(String);
+        },
+        { attempts: Infinity },
+      );
       await until("the request waits", async () => (await sql(WAITING)).length > 0);
       await holder.query("COMMIT").finally(() => holder.release());
       expect([(await raising).kind, runs, await items()]).toEqual(["committed", times, rows]);
@@ -147,11 +150,13 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const strict = open({ route: "branch" }, {}, chosen());
     expect(await strict.joined("commit", () => strict.value(LEVEL))).toEqual(["committed", "serializable"]);
     const after = ({ service, value }: Enlisted) =>
-      service.transact((tx) =>
-        tx
-          .on("levels")
-          .sql("TABLE item")
-          .then(() => value(LEVEL)),
+      service.transact(
+        (tx) =>
+          tx
+            .on("levels")
+            .sql("TABLE item")
+            .then(() => value(LEVEL)),
+        { attempts: Infinity },
       );
     expect(await after(open({ route: "branch" }))).toMatchObject({ value: "repeatable read" });
     expect(await after(open({ route: "branch", isolation: "serializable" }))).toMatchObject({ value: "serializable" });
@@ -164,21 +169,24 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const { service, pool, asCaller } = open({ route: "branch" }, {}, shop);
     let runs = 0;
     let level: unknown;
-    const { kind } = await service.transact(async (tx) => {
-      runs += 1;
-      const own = tx.on(asCaller.participant);
-      let db: PoolClient | undefined;
-      try {
-        for (const step of steps) {
-          if (step === "outside lock") service.afterDecision(String);
-          else if (step.startsWith("caller ")) await own.sql(step.slice("caller ".length));
-          else await (db ??= await pool.connect()).query(step);
+    const { kind } = await service.transact(
+      async (tx) => {
+        runs += 1;
+        const own = tx.on(asCaller.participant);
+        let db: PoolClient | undefined;
+        try {
+          for (const step of steps) {
+            if (step === "outside lock") service.afterDecision(String);
+            else if (step.startsWith("caller ")) await own.sql(step.slice("caller ".length));
+            else await (db ??= await pool.connect()).query(step);
+          }
+        } finally {
+          db?.release();
         }
-      } finally {
-        db?.release();
-      }
-      level = (await own.sql(LEVEL)).rows[0]?.[0];
-    });
+        level = (await own.sql(LEVEL)).rows[0]?.[0];
+      },
+      { attempts: Infinity },
+    );
     return [kind, runs, level];
   }
 
@@ -252,11 +260,14 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   test("the caller's own reads lock their rows in a branch that a service has begun at read committed", async () => {
     const { service, value, sql } = open({ route: "branch" });
     const free = async () => (await sql("SELECT FROM account FOR UPDATE SKIP LOCKED")).length;
-    const outcome = await service.transact(async (tx) => [
-      await value("TABLE account").then(free),
-      await tx.on("levels").sql("SELECT count(*) FROM account").then(free),
-      await tx.on("levels").sql("SELECT balance FROM account WHERE id = 1").then(free),
-    ]);
+    const outcome = await service.transact(
+      async (tx) => [
+        await value("TABLE account").then(free),
+        await tx.on("levels").sql("SELECT count(*) FROM account").then(free),
+        await tx.on("levels").sql("SELECT balance FROM account WHERE id = 1").then(free),
+      ],
+      { attempts: Infinity },
+    );
     expect(outcome).toMatchObject({ kind: "committed", value: [2, 2, 1] });
   });
 

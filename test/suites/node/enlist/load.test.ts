@@ -83,11 +83,14 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
       const warnings = watchWarnings();
       const [older, younger] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
       const transfer = (own: typeof first, other: typeof first, holds: () => void) =>
-        own.service.transact(async () => {
-          await own.pool.query(TAKE).then(holds);
-          await younger.promise;
-          await other.call(TAKE);
-        });
+        own.service.transact(
+          async () => {
+            await own.pool.query(TAKE).then(holds);
+            await younger.promise;
+            await other.call(TAKE);
+          },
+          { attempts: Infinity },
+        );
       const outcomes = [
         transfer(first, second, older.resolve),
         older.promise.then(() => transfer(second, first, younger.resolve)),
@@ -222,11 +225,14 @@ describe.skipIf(isMissing("postgres"))("under load", () => {
     await holder.on("orders").sql(TAKE);
     const plain = pool.query(TAKE).catch((error: { code: string }) => error.code);
     let runs = 0;
-    const outcome = await service.transact(async () => {
-      runs += 1;
-      if (runs === 2) await plain.then(() => holder.abort());
-      await pool.query(TAKE);
-    });
+    const outcome = await service.transact(
+      async () => {
+        runs += 1;
+        if (runs === 2) await plain.then(() => holder.abort());
+        await pool.query(TAKE);
+      },
+      { attempts: Infinity },
+    );
     expect([outcome.kind, await plain]).toEqual(["committed", "55P03"]);
   });
 

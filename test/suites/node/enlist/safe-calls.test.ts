@@ -1,17 +1,15 @@
-/** What a call's status does, the probe, and what keeps work from running again (docs/use/aborts.md, docs/use/calls.md). */
+/** What a call's status does, the probe, and how often work runs (docs/use/aborts.md, docs/use/calls.md). */
 
 import { once } from "node:events";
 import { Agent, request as httpRequest, type IncomingMessage } from "node:http";
 import { describe, expect, test } from "vitest";
-import { enlist, type EnlistOptions } from "../../../../node/enlist/index.ts";
+import type { EnlistOptions } from "../../../../node/enlist/index.ts";
 import { patchingHttp } from "../../../node/enlist/globals.ts";
 import { refuse, saying } from "../../../node/enlist/recording.ts";
 
 import { isMissing } from "../../../support/database-servers.ts";
 import { serveHttp } from "../../../support/http-server.ts";
 import { NEVER_MS } from "../../../support/processes/processes.ts";
-import { until } from "../../../support/databases/cluster.ts";
-import { sharedOrms } from "../../../support/enlist/servers.ts";
 import { sharedShops } from "../../../support/enlist/shop.ts";
 
 const CONFLICT = "DO $$ BEGIN RAISE SQLSTATE '40001'; END $$";
@@ -28,7 +26,6 @@ const POSTS = Object.entries({ fetch: post, "node:http": postByHttp });
 
 describe.skipIf(isMissing("postgres"))("safe calls", () => {
   const shop = sharedShops()("safe");
-  const need = sharedOrms("typeorm");
 
   function open() {
     const own = shop();
@@ -163,76 +160,22 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     expect(seen.join()).toMatch(/^HEAD,POST,(HEAD,)?POST,(POST|HEAD),HEAD,HEAD$/);
   });
 
-  test.for(POSTS)("a write by %s to another address keeps the work from running again", async ([, send]) => {
-    const { enlisted, asCaller } = open();
-    let [charges, runs] = [0, 0];
-    const provider = await serveHttp(({ method }, response) =>
-      response.end(String((charges += Number(method === "POST")))),
-    );
-    const { service, pool } = enlisted(asCaller);
-    const order = (call: () => unknown) => {
-      [charges, runs] = [0, 0];
-      return service.transact(async () => (await call(), (runs += 1) === 1 && pool.query(CONFLICT)));
+  test("work that reads an upload runs once, and its conflict names the option that allows more", async () => {
+    const { enlisted, asCaller, items } = open();
+    const { service, pool, put } = enlisted(asCaller);
+    const store = (linesOf: () => Iterable<string>, options = {}) => {
+      let runs = 0;
+      return service.transact(async () => {
+        runs += 1;
+        for (const line of linesOf()) await (line === "c" && runs === 1 ? pool.query(CONFLICT) : put(line));
+      }, options);
     };
-    const refused = await order(() => send(`${provider}/secret`));
-    expect([refused, charges]).toMatchObject([
-      { reason: "CONFLICT", retryable: false, detail: saying(`POST ${provider}.`) },
-      1,
+    const upload = ["a", "b", "c", "d"].values();
+    expect([await store(() => upload), await items()]).toMatchObject([
+      { reason: "CONFLICT", retryable: true, detail: saying("set the option attempts") },
+      "",
     ]);
-    expect([(await order(() => service.outside(() => send(provider)))).kind, charges]).toEqual(["committed", 2]);
-    expect([(await order(() => fetch(provider))).kind, runs]).toEqual(["committed", 2]);
-  });
-
-  test("a callee's write to another address keeps its callers from running again, also if it answers after the abort", async () => {
-    const { enlisted, naming, serving, client } = open();
-    let charges = 0;
-    const provider = await serveHttp((_, response) => response.end(String((charges += 1))));
-    const [callee, charged, aborted] = [enlisted(), Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const losing = await serving(callee, "lost", () => post(provider).then(() => callee.pool.query(CONFLICT)));
-    const slow = await serving(callee, "slow", () => post(provider).then(() => (charged.resolve(), aborted.promise)));
-    const middle = await serving(naming({ [losing]: "safe" }), "middle", () => post(`${losing}/200`));
-    const { service, pool } = naming({ [middle]: "safe", [slow]: "safe" });
-    const outcomes = [
-      await service.transact(() => post(`${middle}/200`)),
-      await client.transact((tx) => tx.on("safe").fetch(`${losing}/200`)),
-      await service.transact(async ({ id }) => {
-        void post(`${slow}/200`).catch(String);
-        await charged.promise;
-        void until("the abort", async () => (await client.transaction(id)).state === "aborted").then(aborted.resolve);
-        await pool.query(CONFLICT);
-      }),
-    ];
-    expect([outcomes, charges]).toMatchObject([outcomes.map(() => ({ reason: "CONFLICT", retryable: false })), 3]);
-  });
-
-  test("a charge keeps the work from running again in client.transact, with forwarded headers, and beside a failure", async () => {
-    const { enlisted, naming, serving, client } = open();
-    let charges = 0;
-    const provider = await serveHttp((_, response) => response.end(String((charges += 1))));
-    const [callee, charged, aborted] = [enlisted(), Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    const forwarding = await serveHttp((request, response) =>
-      callee.service.middleware(request, response, async () => {
-        await post(provider, { "Nemcon-Ticket": String(request.headers["nemcon-ticket"]) });
-        await callee.pool.query(CONFLICT).catch(() => response.end());
-      }),
-    );
-    const slow = await serving(callee, "slow", () => post(provider).then(() => (charged.resolve(), aborted.promise)));
-    const own = naming({ [slow]: "safe" });
-    const middle = await serving(own, "middle", async () => {
-      const id = own.service.transactionId()!;
-      void post(`${slow}/200`).catch(String);
-      await charged.promise;
-      void until("the abort", async () => (await client.transaction(id)).state === "aborted").then(aborted.resolve);
-      await own.pool.query(CONFLICT);
-    });
-    const losing = await serving(callee, "lost", () => callee.pool.query(CONFLICT));
-    const { service } = naming({ [forwarding]: "safe", [middle]: "safe" });
-    const outcomes = [
-      await service.transact(() => post(forwarding)),
-      await service.transact(() => post(`${middle}/200`)),
-      await client.transact((tx) => post(provider).then(() => tx.on("safe").fetch(`${losing}/200`))),
-    ];
-    expect([outcomes, charges]).toMatchObject([outcomes.map(() => ({ reason: "CONFLICT", retryable: false })), 3]);
+    expect([(await store(() => "abcd", { attempts: 2 })).kind, await items()]).toEqual(["committed", "a,b,c,d"]);
   });
 
   test("a service that forwards its headers does not accept what only its caller has accepted", async () => {
@@ -266,8 +209,7 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     };
     const { service } = naming({ [url]: "safe" });
     // The first 401 answers the probe, and the second one the call itself.
-    for (valid of [1, 2])
-      expect(await service.transact(() => read(), { attempts: 1 })).toMatchObject({ value: "read" });
+    for (valid of [1, 2]) expect(await service.transact(() => read())).toMatchObject({ value: "read" });
   });
 
   test("a call of node:http that is cancelled during its probe ends at once", async () => {
@@ -277,45 +219,6 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     const call = () => once(httpRequest(url, { signal: stop.signal }).end(), "response").catch(String);
     const outcome = await naming({ [url]: "safe" }).service.transact(call, { timeoutMs: NEVER_MS });
     expect(outcome).toMatchObject({ reason: "NOT_JOINED", detail: saying("gave no answer") });
-  });
-
-  test("a keyed request that has charged gets no 503, after which its client would retry", async () => {
-    const { enlisted, serving, asCaller } = open();
-    const provider = await serveHttp((_, response) => response.end());
-    const front = enlisted({ ...asCaller, idempotency: { user: () => "ann" } });
-    const url = await serving(front, "order", () => post(provider).then(() => front.pool.query(CONFLICT)));
-    expect(await post(`${url}/200`, { "Idempotency-Key": crypto.randomUUID() })).toBe(500);
-  });
-
-  test("an entity of TypeORM that is older than the run keeps the work from running again", async () => {
-    const { url, asCaller, sql, items } = open();
-    const { DataSource, EntitySchema } = need("typeorm");
-    const columns = { id: { type: "text", primary: true }, n: { type: "int" } };
-    const source = await new DataSource({
-      type: "postgres",
-      url,
-      entities: [new EntitySchema({ name: "item", columns })],
-    }).initialize();
-    const service = enlist(source, asCaller);
-    const repository = source.getRepository("item");
-    await sql("INSERT INTO item VALUES ('a', 100)");
-    const debit = (load: () => Promise<{ n: number }>) => {
-      let runs = 0;
-      return service.transact(async () => {
-        const item = await load();
-        item.n -= 10;
-        await repository.save(item);
-        if ((runs += 1) === 1) await source.query(CONFLICT);
-      });
-    };
-    const older = await repository.findOneBy({ id: "a" });
-    expect(await debit(async () => older)).toMatchObject({
-      retryable: false,
-      detail: saying("item that was loaded before"),
-    });
-    expect((await debit(() => repository.findOneBy({ id: "a" }))).kind).toBe("committed");
-    await source.destroy();
-    expect(await items()).toBe("a=90");
   });
 
   test("an Idempotency-Key on a call is refused unless the transaction has a key", async () => {

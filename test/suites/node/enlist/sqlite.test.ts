@@ -236,11 +236,11 @@ test.for([
 test("transact runs again after a driver's conflict, and only the late work of a committed run follows", async () => {
   const [{ service, put, items, client }, warnings] = [enlisted(), watchWarnings()];
   const join = vi.spyOn(client, "join");
-  expect([await service.transact(() => currentScope()?.mayHaveInvited), join.mock.calls, warnings()]).toMatchObject([
-    { value: true },
-    [],
-    [],
-  ]);
+  expect([
+    await service.transact(() => currentScope()?.mayHaveInvited, { attempts: Infinity }),
+    join.mock.calls,
+    warnings(),
+  ]).toMatchObject([{ value: true }, [], []]);
   const late: (() => Promise<unknown>)[] = [];
   const work = async () => {
     const run: number = late.push(service.bind(() => put(`late ${run}`)));
@@ -250,9 +250,9 @@ test("transact runs again after a driver's conflict, and only the late work of a
     if (run === 4) await refuse();
   };
   expect([
-    await service.transact(work),
-    await service.transact(work),
-    await service.transact(work).catch(String),
+    await service.transact(work, { attempts: Infinity }),
+    await service.transact(work, { attempts: Infinity }),
+    await service.transact(work, { attempts: Infinity }).catch(String),
   ]).toMatchObject([{ kind: "committed" }, { kind: "aborted" }, "Error: no"]);
   for (const write of late) await write().catch(String);
   expect(await items()).toBe("2,late 2");
@@ -336,6 +336,7 @@ test("late work of a run that was repeated does not follow the next run's commit
   const conflict = () => Promise.reject(Object.assign(new Error(), { code: "40001" }));
   await service.transact(
     async (tx) => late.push(service.bind(put)) === 1 && tx.on("file").invite(conflict).catch(String),
+    { attempts: Infinity },
   );
   for (const [run, write] of late.entries()) await write(String(run)).catch(String);
   expect(await items()).toBe("1");

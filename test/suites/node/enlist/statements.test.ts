@@ -83,14 +83,17 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
     const { enlisted, items, asCaller } = plainShop();
     const { service, put } = enlisted(asCaller);
     const late: (() => Promise<unknown>)[] = [];
-    await service.transact(async (tx) => {
-      const id: string = String(late.push(AsyncResource.bind(() => put(id))));
-      if (id === "1")
-        await tx
-          .on("shop")
-          .invite(() => Promise.reject(Object.assign(new Error(), { code: "40001" })))
-          .catch(String);
-    });
+    await service.transact(
+      async (tx) => {
+        const id: string = String(late.push(AsyncResource.bind(() => put(id))));
+        if (id === "1")
+          await tx
+            .on("shop")
+            .invite(() => Promise.reject(Object.assign(new Error(), { code: "40001" })))
+            .catch(String);
+      },
+      { attempts: Infinity },
+    );
     await Promise.allSettled(late.map((write) => write()));
     expect(await items()).toBe("2");
   });
@@ -163,26 +166,34 @@ describe.skipIf(KINDS.some(isMissing)).each(KINDS)("on %s", (kind) => {
     const { enlisted, items, asCaller } = plainShop();
     const { service, put, value } = enlisted({ ...asCaller, route: "own" });
     let runs = 0;
-    const outcome = await service.transact(async () => {
-      await put(String((runs += 1)));
-      if (runs === 1) await value("DO $$ BEGIN RAISE serialization_failure; END $$").catch(String);
-      return value("TABLE item");
-    });
-    expect([outcome, await items()]).toMatchObject([{ kind: "committed", value: "2" }, "2"]);
-    expect(await service.transact(() => 1)).toMatchObject({ kind: "committed", value: 1 });
-    const error = new Error("sold out");
-    await expect(service.transact(() => put("a").then(() => Promise.reject(error)))).rejects.toBe(error);
-    await expect(service.transact(() => service.transact(() => put("a")).catch(String))).rejects.toThrow(
-      "commit alone",
+    const outcome = await service.transact(
+      async () => {
+        await put(String((runs += 1)));
+        if (runs === 1) await value("DO $$ BEGIN RAISE serialization_failure; END $$").catch(String);
+        return value("TABLE item");
+      },
+      { attempts: Infinity },
     );
+    expect([outcome, await items()]).toMatchObject([{ kind: "committed", value: "2" }, "2"]);
+    expect(await service.transact(() => 1, { attempts: Infinity })).toMatchObject({ kind: "committed", value: 1 });
+    const error = new Error("sold out");
+    await expect(
+      service.transact(() => put("a").then(() => Promise.reject(error)), { attempts: Infinity }),
+    ).rejects.toBe(error);
+    await expect(
+      service.transact(() => service.transact(() => put("a"), { attempts: Infinity }).catch(String), {
+        attempts: Infinity,
+      }),
+    ).rejects.toThrow("commit alone");
     const [add, read] = [() => put("a"), () => value("TABLE item")];
     for (const [own, called] of [
       [add, read],
       [read, add],
     ] as const)
       await expect(
-        service.transact((tx) =>
-          own().then(() => tx.on("shop").invite((ticket) => service.join<unknown>(ticket, called))),
+        service.transact(
+          (tx) => own().then(() => tx.on("shop").invite((ticket) => service.join<unknown>(ticket, called))),
+          { attempts: Infinity },
         ),
       ).rejects.toThrow("use the table item");
     expect(await items()).toBe("");

@@ -35,7 +35,7 @@ describe.skipIf(isMissing("postgres"))("three tenants on a pool of two", () => {
     const { service, pool, value } = shop().enlisted(shop().asCaller, { max: 1 });
     if (hasObject) pool.on("connect", (db) => Object.assign(db, { notes: {} }));
     const before = await value("SELECT pg_backend_pid()");
-    await service.atomic(() => pool.query("SELECT public.choose('a')"));
+    await service.atomic(() => pool.query("SELECT public.choose('a')"), { attempts: Infinity });
     expect(await value("SELECT coalesce(current_setting('app.chosen', true), '')")).toBe("");
     expect((await value("SELECT pg_backend_pid()")) !== before).toBe(hasObject);
   });
@@ -67,7 +67,9 @@ describe.skipIf(isMissing("postgres"))("three tenants on a pool of two", () => {
         tenant.run(other, () => service.afterCommit(() => look(other)));
         if (conflicts-- > 0) await pool.query("DO $$ BEGIN RAISE serialization_failure; END $$");
       };
-      await tenant.run(own, () => (kind === "atomic" || kind === "rerun" ? service.atomic(work) : work()));
+      await tenant.run(own, () =>
+        kind === "atomic" || kind === "rerun" ? service.atomic(work, { attempts: Infinity }) : work(),
+      );
     };
     const origin = await serveHttp((request, response) =>
       service.middleware(request, response, () => handle(request.url!.split("/")).then(() => response.end())),

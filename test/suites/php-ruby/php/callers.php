@@ -9,7 +9,6 @@ use DomainException;
 use Error;
 use Exception;
 use Illuminate\Database\Eloquent\Model;
-use Illuminate\Database\Eloquent\Relations\HasMany;
 use Illuminate\Http\Request;
 use Illuminate\Queue\Events\JobProcessing;
 use Illuminate\Queue\SyncQueue;
@@ -25,11 +24,6 @@ final class Item extends Model
     protected $primaryKey = 'name';
     protected $keyType = 'string';
     protected $guarded = [];
-
-    public function twins(): HasMany
-    {
-        return $this->hasMany(self::class, 'name', 'name');
-    }
 }
 
 final class Order extends Model
@@ -54,8 +48,6 @@ final class Steps
 {
     public array $own = ['runs' => 0, 'hooks' => '', 'ended' => 'committed', 'detail' => ''];
     public int $status = 200;
-    public ?Item $item = null;
-    public ?Item $kept = null;
     public mixed $other = null;
 
     public function transact(array $asked): array
@@ -67,6 +59,7 @@ final class Steps
         };
         $options = ['key' => $asked['key'] ?? null, 'keyAt' => $asked['keyAt'] ?? null];
         $options += ['timeout' => $asked['timeoutMs'] / 1000, 'database' => $asked['hasDatabase']];
+        $options += array_intersect_key($asked, ['attempts' => true]);
         $this->run($asked['before'] ?? 'EVAL');
         try {
             $value = Nemcon::transact($work, ...$options);

@@ -52,60 +52,6 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       expect(await shop().server.sql("orders", "SELECT id, cart_id FROM orders")).toEqual([["1", "7"]]);
     });
 
-    const EARLIER = `EVAL Item::saving(fn () => true); $this->item = Item::create(['name' => 'a']);
-      $this->other = new Item(['name' => 'c'])`;
-    const RENAME = "$it->name === 'a' && $it->update(['name' => 'b'])";
-    test.for([
-      ["a new model", () => ["EVAL ($this->kept ??= new Item(['name' => 'b']))->save()", conflicting()]],
-      ["a model that it keeps", () => [`EVAL $it = $this->kept ??= Item::first(); ${RENAME}`, conflicting()]],
-      [
-        "a change before the conflict",
-        () => ["EVAL $this->item->name .= 'b'", conflicting(), "FIRST RAISE", "EVAL $this->item->save()"],
-      ],
-      [
-        "a change of an earlier model that is new",
-        () => ["EVAL $this->other->name .= 'b'", conflicting(), "FIRST RAISE", "EVAL $this->other->save()"],
-      ],
-      [
-        "a change that is saved quietly",
-        () => ["EVAL $this->item->name .= 'b'", conflicting(), "FIRST RAISE", "EVAL $this->item->saveQuietly()"],
-      ],
-    ] as const)("no rerun loses or doubles a write by %s", async ([, steps]) => {
-      expect(await outcomeOf([...steps()], { before: EARLIER })).toMatchObject({
-        ended: "CONFLICT",
-        runs: 2,
-        items: "orders.a",
-      });
-    });
-
-    test.for([
-      ["a quiet save", "$this->item->fill(['name' => 'b'])->saveQuietly()"],
-      ["a quiet deletion", "Item::withoutEvents(fn () => $this->item->delete())"],
-      ["the first save", "$this->other->save()"],
-    ] as const)("work does not run again after %s of an earlier model", async ([, code]) => {
-      const options = { before: EARLIER, after: "EVAL return [$this->item->exists, $this->other->exists]" };
-      expect(await outcomeOf([`EVAL ${code}`, conflicting()], options)).toMatchObject({
-        ended: "CONFLICT",
-        detail: saying("an earlier model of"),
-        runs: 1,
-        after: [true, false],
-        items: "orders.a",
-      });
-    });
-
-    test.for([
-      ["an earlier model", "$this->item"],
-      ["a collection of earlier models", "$this->item->newCollection([$this->item])->loadMissing('twins')[0]"],
-      ["a model that it keeps", "($this->kept ??= new Item(['name' => 'a']))"],
-    ] as const)("a rerun does not read the relation that an aborted run has loaded into %s", async ([, model]) => {
-      const steps = ["FIRST DELETE FROM item", `EVAL ${model}->twins`, conflicting()];
-      const options = { before: EARLIER, returnsLast: true };
-      expect(await outcomeOf([...steps, `EVAL return ${model}->twins->count()`], options)).toMatchObject({
-        runs: 2,
-        value: 1,
-      });
-    });
-
     const HTTP = String.raw`\Illuminate\Support\Facades\Http`;
     test.for([
       ["client", String.raw`setClient(new \GuzzleHttp\Client())`],
@@ -137,32 +83,6 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       await shop().transact([job, conflicting()]);
       await expect.poll(() => shop().server.sql("orders", "SELECT name FROM item")).toContainEqual(["2"]);
       expect(await shop().takeItems()).toBe("orders.2");
-    });
-
-    test("work runs again if it has loaded its model, and not if that is an earlier one", async () => {
-      const before = "EVAL $this->item = Item::create(['name' => 'a'])";
-      const rename = (model: string) => [`EVAL ${model}->update(['name' => 'b'])`, conflicting()];
-      expect(await outcomeOf(rename("Item::first()"), { before })).toMatchObject({ runs: 2, items: "orders.b" });
-      const after = "EVAL return $this->item->getDirty()";
-      expect(await outcomeOf(rename("$this->item"), { before, after })).toMatchObject({
-        ended: "CONFLICT",
-        detail: saying("an earlier model of"),
-        after: { name: "b" },
-        items: "orders.a",
-      });
-    });
-
-    test("work that a model's listener begins runs again, although that model is being saved", async () => {
-      const steps = ["EVAL Item::create(['name' => 'b'])", conflicting()];
-      const asked = JSON.stringify({ steps, hasDatabase: true, timeoutMs: 200_000 });
-      const after = `EVAL $asked = json_decode(base64_decode('${btoa(asked)}'), true);
-        Item::saved(function ($it) use ($asked) { $it->name === 'a' && $this->other = (new Steps())->transact($asked); });
-        Item::create(['name' => 'a']);
-        return $this->other`;
-      expect(await outcomeOf([], { after })).toMatchObject({
-        after: { ended: "committed", runs: 2 },
-        items: "orders.a orders.b",
-      });
     });
 
     test("a job runs only after a commit, and the queue is the real one afterwards", async () => {

@@ -35,7 +35,7 @@ describe.skipIf(isFrameworkMissing("rails") || isNewestMissing)("the proxy's cli
     mkdirSync(folder);
     new Database(file).exec("CREATE TABLE sales (id integer PRIMARY KEY); CREATE TABLE notes (name text)").close();
     const application = ["env", "-C", folder, ...commandOf("rails", file, shop.application, NEWEST)];
-    const args = ["--atomic", "/orders", "--atomic-timeout-ms", "60s", "--", ...application];
+    const args = ["--atomic", "/orders", "--atomic-attempts=1000", "--atomic-timeout-ms", "60s", "--", ...application];
     await group.add(shop, { database: file, callees: {}, args }).start();
     origin = at(shop.front);
   });

@@ -60,7 +60,8 @@ class StepsController < ActionController::API
   def steps = asked["steps"]
 
   def options
-    { key: asked["key"], key_at: asked["keyAt"], timeout: asked["timeoutMs"] / 1000.0, database: asked["hasDatabase"] }
+    { key: asked["key"], key_at: asked["keyAt"], timeout: asked["timeoutMs"] / 1000.0, database: asked["hasDatabase"],
+      attempts: asked["attempts"] }.compact
   end
 
   def work

@@ -47,11 +47,10 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
       expect(await outcomeOf([CREATE, conflicting()])).toMatchObject({ runs: 2, items: "orders.a" });
     });
 
-    test("work that saves an earlier record does not, and the record is new again", async () => {
+    test("a record is new again after an abort, as after a rollback of Active Record", async () => {
       const options = { before: 'EVAL @item = Item.new(name: "a")', after: "EVAL [@item.new_record?, @item.changed]" };
-      expect(await outcomeOf(["EVAL @item.save!", conflicting()], options)).toMatchObject({
+      expect(await outcomeOf(["EVAL @item.save!", conflicting()], { ...options, attempts: 1 })).toMatchObject({
         ended: "CONFLICT",
-        detail: saying("an earlier record of Item"),
         runs: 1,
         after: [true, ["name"]],
         items: "",
@@ -59,41 +58,9 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
       expect(await outcomeOf(["EVAL @item.save!"], options)).toMatchObject({ after: [false, []], items: "orders.a" });
     });
 
-    const EARLIER = `EVAL Item.has_many :twins, class_name: "Item", foreign_key: "name", primary_key: "name"
-      @item = Item.create!(name: "a"); @all = Item.all; @twins = @item.twins; @new = Item.new(name: "c")`;
-    const RENAME = `{ _1.update!(name: "b") if _1.name == "a" }`;
-    test.for([
-      ["an earlier record's association", () => [`EVAL @item.twins.each ${RENAME}`, conflicting()], "committed", "b"],
-      ["an earlier relation", () => [`EVAL @all.each ${RENAME}`, conflicting()], "committed", "b"],
-      ["a record that it keeps", () => [`EVAL (@kept ||= Item.first).tap ${RENAME}`, conflicting()], "CONFLICT", "a"],
-      [
-        "a change before the conflict",
-        () => ['EVAL @item.name += "b"', conflicting(), "FIRST RAISE", "EVAL @item.save!"],
-        "CONFLICT",
-        "a",
-      ],
-      [
-        "a change of an earlier record that is new",
-        () => ['EVAL @new.name += "b"', conflicting(), "FIRST RAISE", "EVAL @new.save!"],
-        "CONFLICT",
-        "a",
-      ],
-      ["a write without callbacks", () => ['EVAL @item.update_column(:name, "b")', conflicting()], "CONFLICT", "a"],
-      ["an interrupt", () => ['EVAL @all.update_all(name: "b")', conflicting(), "FIRST PANIC"], "panicked", "a"],
-    ] as const)("no rerun loses or doubles a write by %s", async ([, steps, ended, name]) => {
-      expect(await outcomeOf([...steps()], { before: EARLIER })).toMatchObject({ ended, items: `orders.${name}` });
-    });
-
-    test.for([
-      ["the first record of an earlier relation", "@all.first"],
-      ["any record of an earlier relation", "@all.take"],
-      ["an earlier collection", "@twins.max_by(&:name)"],
-      ["the first record of an earlier collection", "@twins.first"],
-      ["an association of a record that it keeps", '(@kept ||= Item.find("a")).twins.max_by(&:name)'],
-    ] as const)("a rerun does not read what an aborted run has loaded as %s", async ([, code]) => {
-      const read = `EVAL ${code}.then { _1.equal?(@earlier) || !(@earlier = _1) }`;
-      const options = { before: EARLIER, returnsLast: true };
-      expect(await outcomeOf([`FIRST ${read}`, conflicting(), read], options)).toMatchObject({ runs: 2, value: false });
+    test("an interrupt ends the attempts", async () => {
+      const steps = [CREATE, conflicting(), "FIRST PANIC"];
+      expect(await outcomeOf(steps)).toMatchObject({ ended: "panicked", runs: 1, items: "" });
     });
 
     test("Faraday's call gets a ticket by Net::HTTP, and is refused by another adapter", async () => {
@@ -103,10 +70,7 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
       expect(await outcomeOf([call("net_http"), "RAISE"], options)).toMatchObject({ ended: "own error", items: "" });
       expect(await outcomeOf([call("net_http")])).toMatchObject({ ended: "committed", items: "stock.b" });
       expect(await outcomeOf([`TRY ${call("excon")}`])).toMatchObject({ detail: saying("Adapter::Excon"), items: "" });
-      expect(await outcomeOf([call("excon", shop().origins.outside), conflicting()])).toMatchObject({
-        ended: "CONFLICT",
-        runs: 1,
-      });
+      expect(await outcomeOf([call("excon", shop().origins.outside)])).toMatchObject({ ended: "committed" });
     });
 
     test("a signal during the commit waits for the outcome, and for the hooks", async () => {

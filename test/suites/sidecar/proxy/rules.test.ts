@@ -78,7 +78,17 @@ beforeAll(async () => {
     OTEL_EXPORTER_OTLP_PROTOCOL: "http/json",
     OTEL_BSP_SCHEDULE_DELAY: "50",
   };
-  const args = ["--atomic", "/orders", "--atomic-at-once", "2", "--atomic-timeout-ms", "60s", "--times-stop-ms", "60s"];
+  const args = [
+    "--atomic",
+    "/orders",
+    "--atomic-at-once",
+    "2",
+    "--atomic-attempts=1000",
+    "--atomic-timeout-ms",
+    "60s",
+    "--times-stop-ms",
+    "60s",
+  ];
   sidecar = group.add(places.shop, {
     database: fileOf("shop"),
     callees: { stock: places.stock.front, bank: places.bank.application },
@@ -235,20 +245,10 @@ describe("an atomic request", () => {
     expect([await result(post()), delivered()]).toEqual([[201, [1, 0, 1]], 2]);
   });
 
-  test.for([shop, bank])("does not run again once a service has done what no rollback undoes: %#", async (charging) => {
-    const conflict = {
-      status: 500,
-      headers: { "Nemcon-Failure": "CONFLICT", "Nemcon-Once": "the call POST https://pay" },
-    };
-    charging.handler = () => conflict;
-    const response = await post();
-    expect([response.status, response.headers.has("nemcon-once"), delivered()]).toEqual([500, false, 1]);
-    await expect.poll(() => sidecar.said).toContain("no rollback undoes this: the call POST https://pay");
-  });
-
-  test("tells its application at which ports a call joins", async () => {
-    await post({ "Nemcon-Call-Ports": "443" });
-    expect(shop.seen[0]?.headers["nemcon-call-ports"]).toBe(Object.values(places.shop.calls).slice(-2).join(", "));
+  test("is delivered once without --atomic-attempts, and its client may retry after a conflict", async () => {
+    bank.handler = () => ({ status: 500, headers: { "Nemcon-Failure": "CONFLICT" } });
+    const response = await fetch(`http://127.0.0.1:${places.bank.front}/orders`, { method: "POST", body: order });
+    expect([response.status, response.headers.get("retry-after"), bank.seen.length]).toEqual([503, "1", 1]);
   });
 
   test.for([shop, bank])("reaches no service that does not join: %#", async (bare) => {

@@ -158,6 +158,7 @@ func transactOn(db *gorm.DB, enlisted *sql.DB) http.HandlerFunc {
 			Steps                       []string
 			Key, KeyAt, Protocol, Value string
 			TimeoutMs                   int
+			Attempts                    *int
 			HasDatabase                 bool
 		}
 		json.NewDecoder(request.Body).Decode(&body)
@@ -165,6 +166,9 @@ func transactOn(db *gorm.DB, enlisted *sql.DB) http.HandlerFunc {
 			nemcon.WithKeyAt(body.KeyAt), nemcon.WithProtocol(body.Protocol)}
 		if body.Key != "" {
 			options = append(options, nemcon.WithKey(body.Key))
+		}
+		if body.Attempts != nil {
+			options = append(options, nemcon.WithAttempts(*body.Attempts))
 		}
 		database, own := enlisted, &account{Ended: "panicked"}
 		if !body.HasDatabase {

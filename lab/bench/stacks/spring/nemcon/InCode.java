@@ -7,13 +7,13 @@ import org.springframework.stereotype.Component;
 @Component
 public class InCode implements Shop.Coordination {
   @Override
-  @Atomic
+  @Atomic(attempts = 100)
   public void run(Runnable order) {
     order.run();
   }
 
   @Override
-  @Atomic(key = "#key")
+  @Atomic(key = "#key", attempts = 100)
   public void runOnce(String key, Runnable order) {
     order.run();
   }

@@ -55,7 +55,7 @@ const handlers = {
     const options = id % 4 === 0 ? { key: `order-${id}`, keyAt: "orders" } : { tickets: ["orders", "stock"] };
     // The other flows find out by a first run that they have to share.
     const shared = isFlow && id % 7 < 3 ? ["orders", "stock"] : [];
-    const outcome = await service.transact(order, { protocol, shared, ...options });
+    const outcome = await service.transact(order, { attempts: Infinity, protocol, shared, ...options });
     return outcome.kind === "aborted" ? `aborted ${outcome.reason}` : outcome.kind;
   },
   stock: async (id, step) => {

@@ -33,6 +33,12 @@ public @interface Atomic {
   /** {@return the participant that stores the key, if that is not the application's own} */
   String keyAt() default "";
 
+  /**
+   * {@return how often the method may run, after a conflict or a restart of nemcon} More than once
+   * promises that it can be repeated with the same arguments.
+   */
+  int attempts() default 1;
+
   /** {@return the time for all runs together} */
   long timeoutMs() default TransactOptions.TIMEOUT_MS;
 

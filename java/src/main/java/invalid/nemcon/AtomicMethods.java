@@ -83,7 +83,8 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
             atomic.keyAt(),
             Duration.ofMillis(atomic.timeoutMs()),
             atomic.protocol(),
-            atomic.usesDatabase());
+            atomic.usesDatabase(),
+            atomic.attempts());
     // Without a copy, a rerun would skip the advice within, such as @Transactional.
     Transactions.Work work = () -> ((ProxyMethodInvocation) call).invocableClone().proceed();
     return transactions

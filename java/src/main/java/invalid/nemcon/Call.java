@@ -34,9 +34,7 @@ final class Call {
 
   private final Scope scope;
   private boolean isNoted;
-
-  /** The call's name, if it may write, and its address is neither named nor a --call port. */
-  private String lasting;
+  private boolean mayWrite;
 
   /** The named service that it goes to, or null. */
   private Run.Target target;
@@ -73,8 +71,10 @@ final class Call {
       return call;
     }
     call.findService(addresses, method, header.apply("Nemcon-Accept"));
-    if (!SAFE_METHODS.contains(method)) {
-      call.noteWrite(method, addresses.getLast());
+    call.mayWrite = !SAFE_METHODS.contains(method);
+    // The sidecar takes calls to other services on loopback.
+    if (call.mayWrite && (call.target != null || isLoopback(addresses.getLast()))) {
+      call.noteOnce();
     }
     return call;
   }
@@ -160,8 +160,7 @@ final class Call {
       entry.report().put("answer", Run.answer(head.status(), head.header()));
     }
     // A load balancer may have turned a service's name into a --call port after the call began.
-    if (lasting != null && "joined".equals(head.header().apply("Nemcon-Call"))) {
-      part.withdrawLasting(lasting);
+    if (mayWrite && "joined".equals(head.header().apply("Nemcon-Call"))) {
       noteOnce();
     }
     // A refused call fails the request, even if the handler ignores the response.
@@ -191,18 +190,6 @@ final class Call {
             Map.of("method", method, "path", path, "accept", Objects.toString(accept, ""));
         return;
       }
-    }
-  }
-
-  private void noteWrite(String method, URI address) {
-    // The sidecar takes calls to other services on loopback.
-    if (target != null || isLoopback(address)) {
-      noteOnce();
-    }
-    if (target == null && !(isLoopback(address) && scope.part().isCallPort(address.getPort()))) {
-      // The path may be a secret.
-      lasting = method + " " + originOf(address);
-      scope.part().noteLasting(lasting);
     }
   }
 

@@ -1,7 +1,6 @@
 package invalid.nemcon;
 
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.function.Consumer;
@@ -16,7 +15,7 @@ final class IncomingCall {
   static final Failure PROOF = new Failure(400, "TICKET_REFUSED This is no ticket.");
 
   private static final Log LOG = LogFactory.getLog(IncomingCall.class);
-  private static final String LIBRARY = "nemcon-spring-boot-starter/0.25.0";
+  private static final String LIBRARY = "nemcon-spring-boot-starter/0.26.0";
   private static final Pattern TRANSACTION_CONTEXT =
       Pattern.compile("[0-9a-f]{32}|unproxied|readonly");
 
@@ -67,9 +66,8 @@ final class IncomingCall {
    */
   Scope open(Sessions sessions) {
     var joins = Map.of("ticket", ticket, "call", text("Nemcon-Call"));
-    var ports = List.of(text("Nemcon-Call-Ports").split(", *"));
     var run = new Run(application.settings().server(), joins);
-    var part = new Part(application, ticket, sessions, ports, run);
+    var part = new Part(application, ticket, sessions, run);
     joined = new Scope(hasContext() ? context : Scope.UNPROXIED, part);
     return joined;
   }
@@ -108,9 +106,6 @@ final class IncomingCall {
     response.compute("accept", (_, _) -> header.apply("Nemcon-Accept"));
     try {
       var ending = part.run().end(part, Map.of("response", response), 0);
-      if (ending != null && ending.get("once") instanceof String call) {
-        part.noteLasting(call);
-      }
       if (ending == null || "open".equals(ending.get("outcome"))) {
         return null;
       }
@@ -139,7 +134,6 @@ final class IncomingCall {
     var headers = new HashMap<>(Map.of("Nemcon-Library", LIBRARY));
     var source = part.source();
     headers.compute("Nemcon-Connections", (_, _) -> source == null ? null : source.poolSize());
-    headers.compute("Nemcon-Once", (_, _) -> part.lastingCall());
     headers.compute(Failure.HEADER, (_, _) -> failure == null ? null : failure.header());
     if (part.failure() == null) {
       headers.compute("Nemcon-Rollback", (_, _) -> part.rollbackHeader(status));

@@ -10,8 +10,8 @@ import java.util.stream.Stream;
  */
 final class MySqlSnapshot {
   private static final String RERUN =
-      "NEEDS_SERIALIZABLE The request would read an old snapshot through %s, so its next run is"
-          + " serializable. A pool at read committed needs no such run.";
+      "NEEDS_SERIALIZABLE The request would read an old snapshot through %s. Give the pool the"
+          + " level read committed, or allow a second attempt, which is serializable.";
 
   private final boolean isKept;
   private final Set<String> listed;

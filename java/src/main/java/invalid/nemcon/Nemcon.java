@@ -17,7 +17,7 @@ public final class Nemcon {
    * Runs work as one transaction, with all named services that it calls. {@link Transactions} has
    * the rules, and {@link Atomic} does the same for a method.
    *
-   * @param work may run several times
+   * @param work runs once
    */
   public static void transact(Runnable work) {
     transact(TransactOptions.DEFAULTS, work);
@@ -27,7 +27,7 @@ public final class Nemcon {
    * As {@link Transactions#transact(TransactOptions, Runnable)}.
    *
    * @param options such as the key
-   * @param work may run several times
+   * @param work runs at most as often as the options say
    */
   public static void transact(TransactOptions options, Runnable work) {
     transactions().transact(options, work);
@@ -39,7 +39,7 @@ public final class Nemcon {
    * @param <T> the type of the result
    * @param options such as the key
    * @param type as which a repeat reads the result
-   * @param work may run several times
+   * @param work runs at most as often as the options say
    * @return the result of the run that has committed
    */
   public static <T> T transact(TransactOptions options, Class<T> type, Supplier<T> work) {

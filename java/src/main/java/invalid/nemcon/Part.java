@@ -4,10 +4,7 @@ import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.HashSet;
-import java.util.List;
-import java.util.Queue;
 import java.util.Set;
-import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
@@ -22,10 +19,8 @@ final class Part {
   private final JoiningDataSource source;
   private final String ticket;
   private final Sessions sessions;
-  private final List<String> callPorts;
   private final Effects effects;
   private final Run run;
-  private final Queue<String> lastingCalls = new ConcurrentLinkedQueue<>();
   private final AtomicReference<Failure> failure = new AtomicReference<>();
   private final AtomicInteger calls = new AtomicInteger();
   private volatile boolean isRollbackOnly;
@@ -54,14 +49,8 @@ final class Part {
    * @param ticket null for work without a database
    * @param sessions null unless the work is a servlet's request
    */
-  Part(
-      ApplicationBeans application,
-      String ticket,
-      Sessions sessions,
-      List<String> callPorts,
-      Run run) {
+  Part(ApplicationBeans application, String ticket, Sessions sessions, Run run) {
     this.run = run;
-    this.callPorts = callPorts;
     this.application = application;
     this.ticket = ticket;
     this.sessions = sessions;
@@ -119,24 +108,6 @@ final class Part {
 
   void noteException() {
     hasThrown = true;
-  }
-
-  /** Whether the sidecar gives a call to this port on loopback its ticket. */
-  boolean isCallPort(int port) {
-    return callPorts.contains(Integer.toString(port));
-  }
-
-  void noteLasting(String call) {
-    lastingCalls.add(call);
-  }
-
-  void withdrawLasting(String call) {
-    lastingCalls.remove(call);
-  }
-
-  /** Returns the first call that no rollback undoes, for the header Nemcon-Once, or null. */
-  String lastingCall() {
-    return lastingCalls.peek();
   }
 
   int callCount() {

@@ -48,7 +48,6 @@ final class Run {
   /** The ticket of a request in the middle of a chain, or null if the transaction begins here. */
   private final Map<String, String> joins;
 
-  private final EarlierEntities earlierEntities;
   private final List<Entry> unused = new ArrayList<>();
   private final List<Entry> calls = new ArrayList<>();
   private Deadline deadline;
@@ -63,15 +62,13 @@ final class Run {
   Run(Server server, Map<String, String> joins) {
     this.server = server;
     this.joins = joins;
-    earlierEntities = null;
     var ticket = TICKET.matcher(joins.get("ticket"));
     transaction = ticket.lookingAt() ? ticket.group(1) : null;
   }
 
-  /** For a transaction that begins here. Takes what its earlier runs have saved. */
-  Run(Server server, EarlierEntities earlierEntities) {
+  /** For a transaction that begins here. */
+  Run(Server server) {
     this.server = server;
-    this.earlierEntities = earlierEntities;
     joins = null;
   }
 
@@ -80,15 +77,10 @@ final class Run {
     return transaction;
   }
 
-  /** Returns null for a request that has joined, whose rerun is a new request. */
-  EarlierEntities earlierEntities() {
-    return earlierEntities;
-  }
-
   /** Returns an answer as nemcon takes it. Takes what returns a header, or null. */
   static Map<String, Object> answer(int status, UnaryOperator<String> header) {
     var headers = new HashMap<String, String>();
-    for (var name : List.of("nemcon-failure", "nemcon-rollback", "nemcon-once")) {
+    for (var name : List.of("nemcon-failure", "nemcon-rollback")) {
       headers.compute(name, (_, _) -> header.apply(name));
     }
     return new HashMap<>(Map.of("status", status, "headers", headers));
@@ -175,7 +167,6 @@ final class Run {
       report.put("calls", calls.stream().map(each -> Map.copyOf(each.report())).toList());
       report.put("unused", unused.stream().map(Entry::ticket).toList());
     }
-    report.compute("once", (_, _) -> part.lastingCall());
     report.compute("failure", (_, _) -> part.failure() == null ? null : part.failure().text());
     return report;
   }

@@ -25,9 +25,9 @@ final class RunEnding {
     this.opened = opened;
   }
 
-  /** Takes a field of the report that says how the work has ended. */
-  void note(String field, String value) {
-    report.put(field, value);
+  /** Takes a field of the report that says how the work has ended. Null removes it. */
+  void note(String field, Object value) {
+    report.compute(field, (_, _) -> value);
   }
 
   void prepare() {

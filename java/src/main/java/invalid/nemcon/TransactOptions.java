@@ -11,14 +11,20 @@ import java.util.Objects;
  * @param timeout the time for all runs together
  * @param protocol the commit protocol; empty for the coordinator's default
  * @param usesDatabase false if the work only calls other services
+ * @param attempts how often the work may run
  */
 public record TransactOptions(
-    String key, String keyAt, Duration timeout, String protocol, boolean usesDatabase) {
+    String key,
+    String keyAt,
+    Duration timeout,
+    String protocol,
+    boolean usesDatabase,
+    int attempts) {
   static final long TIMEOUT_MS = 10_000;
 
-  /** No key, ten seconds, and the application's database if it has one. */
+  /** No key, one attempt, ten seconds, and the application's database if it has one. */
   public static final TransactOptions DEFAULTS =
-      new TransactOptions(null, "", Duration.ofMillis(TIMEOUT_MS), "", true);
+      new TransactOptions(null, "", Duration.ofMillis(TIMEOUT_MS), "", true, 1);
 
   /**
    * {@return these options with an idempotency key}
@@ -26,8 +32,8 @@ public record TransactOptions(
    * @param given the same text in each repeat of the work
    */
   public TransactOptions withKey(String given) {
-    return new TransactOptions(
-        Objects.requireNonNull(given, "The key is null."), keyAt, timeout, protocol, usesDatabase);
+    Objects.requireNonNull(given, "The key is null.");
+    return new TransactOptions(given, keyAt, timeout, protocol, usesDatabase, attempts);
   }
 
   /**
@@ -36,7 +42,7 @@ public record TransactOptions(
    * @param participant the one that stores the key
    */
   public TransactOptions withKeyAt(String participant) {
-    return new TransactOptions(key, participant, timeout, protocol, usesDatabase);
+    return new TransactOptions(key, participant, timeout, protocol, usesDatabase, attempts);
   }
 
   /**
@@ -45,7 +51,7 @@ public record TransactOptions(
    * @param given the time for all runs together
    */
   public TransactOptions withTimeout(Duration given) {
-    return new TransactOptions(key, keyAt, given, protocol, usesDatabase);
+    return new TransactOptions(key, keyAt, given, protocol, usesDatabase, attempts);
   }
 
   /**
@@ -54,11 +60,20 @@ public record TransactOptions(
    * @param name such as 3pc
    */
   public TransactOptions withProtocol(String name) {
-    return new TransactOptions(key, keyAt, timeout, name, usesDatabase);
+    return new TransactOptions(key, keyAt, timeout, name, usesDatabase, attempts);
+  }
+
+  /**
+   * {@return these options for work that can be repeated, as after a conflict}
+   *
+   * @param most how often it may run
+   */
+  public TransactOptions withAttempts(int most) {
+    return new TransactOptions(key, keyAt, timeout, protocol, usesDatabase, most);
   }
 
   /** {@return these options for work that only calls other services} */
   public TransactOptions withoutDatabase() {
-    return new TransactOptions(key, keyAt, timeout, protocol, false);
+    return new TransactOptions(key, keyAt, timeout, protocol, false, attempts);
   }
 }

@@ -13,8 +13,8 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 
 /**
  * The bean that begins transactions. Work runs in one transaction with the application's database
- * and all named services that it calls, and runs again after a conflict. Within a transaction it
- * becomes a part of that one, and its exception aborts the whole.
+ * and all named services that it calls. It runs once, unless its options allow more attempts.
+ * Within a transaction it becomes a part of that one, and its exception aborts the whole.
  *
  * <p>A method returns only after a commit. It throws the work's own exception if that has caused
  * the abort, and otherwise a {@link NemconException}.
@@ -59,7 +59,7 @@ public final class Transactions implements DisposableBean {
    * Runs work without a result.
    *
    * @param options such as the key
-   * @param work may run several times
+   * @param work runs at most as often as the options say
    */
   public void transact(TransactOptions options, Runnable work) {
     runUnchecked(
@@ -79,7 +79,7 @@ public final class Transactions implements DisposableBean {
    * @param <T> the type of the result
    * @param options such as the key
    * @param type as which a repeat reads the result
-   * @param work may run several times
+   * @param work runs at most as often as the options say
    * @return the result of the run that has committed
    */
   public <T> T transact(TransactOptions options, Class<T> type, Supplier<T> work) {
@@ -106,12 +106,11 @@ public final class Transactions implements DisposableBean {
     }
     var fields = fieldsOf(task.options());
     var deadline = Deadline.after(task.options().timeout().toMillis());
-    var entities = new EarlierEntities();
-    var ending = runOnce(task, fields, deadline, entities);
+    var ending = runOnce(task, fields, deadline);
     while (ending.answer().get("afterMs") instanceof Number ms && deadline.sleep(ms.longValue())) {
       fields.put("past", ending.answer().get("past"));
       try {
-        ending = runOnce(task, fields, deadline, entities);
+        ending = runOnce(task, fields, deadline);
       } catch (NemconException error) {
         // A begin that the deadline has cut off says less than the run before it.
         if (deadline.leftMs() > 0) {
@@ -163,6 +162,7 @@ public final class Transactions implements DisposableBean {
     }
     var fields = new HashMap<String, Object>();
     fields.putAll(Map.of("keyAt", options.keyAt(), "protocol", options.protocol()));
+    fields.compute("attempts", (_, _) -> options.attempts() == 1 ? null : options.attempts());
     fields.compute("key", (_, _) -> options.key());
     if (options.usesDatabase() && application.dataSource() != null) {
       if (application.settings().participant().isEmpty()) {
@@ -177,9 +177,8 @@ public final class Transactions implements DisposableBean {
     return fields;
   }
 
-  private Ending runOnce(
-      Task task, Map<String, Object> fields, Deadline deadline, EarlierEntities entities) {
-    var run = new Run(application.settings().server(), entities);
+  private Ending runOnce(Task task, Map<String, Object> fields, Deadline deadline) {
+    var run = new Run(application.settings().server());
     Map<String, Object> opened = Map.of();
     try {
       opened = run.begin(fields, expected.getOrDefault(task.site(), List.of()), deadline);
@@ -195,7 +194,7 @@ public final class Transactions implements DisposableBean {
     if (!opened.containsKey("run")) {
       return new Ending(opened, null, null);
     }
-    var part = new Part(application, (String) opened.get("ticket"), null, List.of(), run);
+    var part = new Part(application, (String) opened.get("ticket"), null, run);
     var end = new RunEnding(part, opened);
     Object result = null;
     Throwable thrown = null;
@@ -213,7 +212,9 @@ public final class Transactions implements DisposableBean {
 
   private Object work(Task task, Part part, RunEnding end) throws Throwable {
     try {
+      end.note("isUnstarted", true);
       part.joinEarly();
+      end.note("isUnstarted", null);
       var result = OpenEntityManagers.renewedFor(task.work());
       if (task.options().key() != null && result != null) {
         end.note("value", application.results().write(result));
