@@ -28,6 +28,9 @@ const probeTicket = "probe"
 
 var transactionContext = regexp.MustCompile("^([0-9a-f]{32}|" + unproxied + "|" + readOnly + ")$")
 
+// hidesStatus matches the protocols whose status is in the body.
+var hidesStatus = regexp.MustCompile(`(?i)^application/(grpc-web|connect\+)`)
+
 // Middleware runs each request that has a ticket in one transaction of db, and holds its response back until that
 // transaction is prepared. A status of 500 or more, a panic, or a caller that disconnects rolls it back. A [Failure]
 // replaces the response by a 500.
@@ -67,6 +70,11 @@ func (m middleware) serveJoined(response http.ResponseWriter, request *http.Requ
 	if request.Header.Get(ticketHeader) == probeTicket {
 		response.Header().Set(failureHeader, "TICKET_REFUSED This is no ticket.")
 		response.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	if hidesStatus.MatchString(request.Header.Get("Content-Type")) {
+		answerFailure(response, request, refusal("The status of gRPC-Web or a stream of Connect can't be read by this "+
+			"middleware, so a failure would commit. Use gRPC, or unary calls of Connect's own protocol."))
 		return
 	}
 	ticket := request.Header.Get(ticketHeader)
@@ -109,6 +117,9 @@ func (m middleware) runPart(joined *part, held *heldResponse, request *http.Requ
 	defer failOnPanic(joined)
 	m.next.ServeHTTP(held, request)
 	held.WriteHeader(http.StatusOK)
+	if held.hasFailedInGRPC() {
+		joined.setRollbackOnly()
+	}
 	hidesFailure := held.status < http.StatusBadRequest && hasGraphQLErrors(held.body.Bytes())
 	if hidesFailure {
 		held.sentHeader.Set(rollbackHeader, "after-call")

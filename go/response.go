@@ -2,8 +2,10 @@ package nemcon
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -44,6 +46,12 @@ func (held *heldResponse) SetReadDeadline(deadline time.Time) error {
 
 func (held *heldResponse) SetWriteDeadline(deadline time.Time) error {
 	return http.NewResponseController(held.real).SetWriteDeadline(deadline)
+}
+
+// hasFailedInGRPC reads the status that gRPC puts into a trailer, or into the header of a response without a message.
+func (held *heldResponse) hasFailedInGRPC() bool {
+	code := cmp.Or(held.header.Get(http.TrailerPrefix+"Grpc-Status"), held.header.Get("Grpc-Status"))
+	return strings.HasPrefix(held.sentHeader.Get("Content-Type"), "application/grpc") && code != "0"
 }
 
 func (held *heldResponse) release() {

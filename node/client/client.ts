@@ -9,11 +9,9 @@ import {
   Proofs,
   toNativeOperation,
   toSqlOperation,
-  withPort,
   type NativeOption,
   type Parameters,
   type Result,
-  type TransactRun,
 } from "../../runtime/base/values/index.ts";
 import { hasTelemetry } from "../../runtime/base/telemetry/spans/index.ts";
 import type { TraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";

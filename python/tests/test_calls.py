@@ -16,6 +16,7 @@ from urllib.request import Request
 
 import aiohttp
 import curl_cffi
+import flask
 import httpx
 import httpx2
 import pycurl
@@ -269,6 +270,34 @@ def test_a_joined_request_calls_on_and_passes_a_conflict_back(gateway: Gateway, 
     any_stack.aborts(handler, "RESOURCE_FAILED")
     gateway.statuses = [lambda: gateway.run("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")]
     assert (any_stack.order(handler)[0], sold(), gateway.statuses) == (200, ["a"], [])
+
+
+@each_client
+def test_a_redirect_is_no_success_unless_it_is_accepted(gateway: Gateway, get: Get) -> None:
+    def work(headers: Any = None) -> None:
+        gateway.statuses = [302]
+        get(f"{gateway.stock}/a?/api/stock/b", headers)
+
+    assert "Nemcon-Accept: 302" in abort_of(gateway, work).detail
+    gateway.service.atomic(partial(work, {"Nemcon-Accept": "302"}))
+    assert sold() == ["a", "b"]
+
+
+def test_no_write_follows_a_redirect_to_another_origin(gateway: Gateway) -> None:
+    gateway.statuses, gateway.elsewhere_calls[:] = [307], []
+    moved = partial(by_requests, f"{gateway.stock}/a?{gateway.elsewhere}/", {"Nemcon-Accept": "307"})
+    assert ("follows the redirect" in abort_of(gateway, moved).detail, gateway.elsewhere_calls) == (True, [])
+
+
+def test_a_request_whose_status_would_be_in_its_body_is_refused(gateway: Gateway) -> None:
+    call = partial(by_requests, f"{gateway.stock}/a", {"Content-Type": "application/grpc-web"})
+    assert "a failure would commit" in abort_of(gateway, call).detail
+
+
+@pytest.mark.parametrize(("status", "rows"), [(201, ["a"]), (402, []), (503, [])])
+def test_work_that_returns_a_response_is_judged_by_it(gateway: Gateway, status: int, rows: list[str]) -> None:
+    response = gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/a") and flask.Response(status=status))
+    assert (response.status_code, sold()) == (status, rows)
 
 
 @each_client

@@ -193,16 +193,3 @@ def test_a_view_does_not_get_its_clients_nemcon_accept(site: Django) -> None:
     assert "Nemcon-Accept" in request.headers
     response = nemcon.django.Middleware(lambda given: http.JsonResponse(dict(given.headers)))(request)
     assert b"Nemcon-Accept" not in response.content
-
-
-@pytest.mark.parametrize(("back", "rollback"), [("/bücher/?page=2", "after-call"), ("/cart/", None)])
-def test_a_redirect_to_the_login_page_is_a_failure(site: Django, back: str, rollback: str | None) -> None:
-    # django.contrib.auth writes this address, and needs its models to be imported.
-    login = http.HttpResponseRedirect("/login/?" + urlencode({"next": iri_to_uri(back)}, safe="/"))
-    middleware = nemcon.django.Middleware(lambda _: login)
-
-    def call(ticket: str) -> Any:
-        return middleware(RequestFactory().post("/bücher/?page=2", headers={"Nemcon-Ticket": ticket}))
-
-    nemcon.transact(lambda tx: tx.on("stock").invite(call))
-    assert login.get("Nemcon-Rollback") == rollback

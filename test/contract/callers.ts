@@ -86,6 +86,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     ["a failure that it ignores", () => [call("billing", add("c"), "RAISE")], "NOT_JOINED"],
     ["a call without an answer that it ignores", () => [`TRY CALL ${shop().origins.closed}/`], "NOT_JOINED"],
     ["an inner transaction whose error it ignores", () => ["TRY INNER RAISE"], "NOT_JOINED"],
+    ["a redirect that it ignores", () => [call("billing", add("c"), "STATUS 304")], "NOT_JOINED"],
     [
       "a redirect to another origin",
       () => [`TRY CALL ${answering([307, { Location: shop().origins.outside }])}/`],

@@ -48,11 +48,11 @@ export function describeDefaults(stack: "rails" | "laravel" | "spring" | "go", s
     });
 
     /** @returns the response's status, and nemcon's headers */
-    async function joined(steps: readonly string[], more = {}, application = site().plain, path = "/orders") {
+    async function joined(steps: readonly string[], more = {}, application = site().plain) {
       const tx = await site().client.begin({ timeoutMs: 200_000 });
       const response = await tx.on(participant).invite((ticket) => {
         const headers = { "Content-Type": "application/json", "Nemcon-Ticket": ticket, ...more };
-        return fetch(application.origin + path, {
+        return fetch(`${application.origin}/orders`, {
           method: "POST",
           headers,
           body: JSON.stringify({ steps }),
@@ -80,12 +80,9 @@ export function describeDefaults(stack: "rails" | "laravel" | "spring" | "go", s
       }
     });
 
-    // Laravel throws an exception there, and Go has no framework.
-    test.runIf(stack === "rails" || stack === "spring")("a redirect to the login page is a failure", async () => {
-      expect(await joined([WRITE], {}, site().plain, "/private")).toMatchObject({
-        status: 302,
-        rollback: "after-call",
-      });
+    test("a request whose status would be in its body is refused before its handler", async () => {
+      for (const type of ["application/grpc-web+proto", "application/connect+json"])
+        expect((await joined([WRITE], { "Content-Type": type })).failure).toContain("a failure would commit");
     });
 
     test("a GraphQL result with errors is reported as a failure", async () => {

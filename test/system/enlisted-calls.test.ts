@@ -164,20 +164,23 @@ describe.skipIf(isMissing("postgres"))("a call of an enlisted service", () => {
     expect(seen.conflicts).toBe(12);
   });
 
-  test("has a new ticket after each redirect, and none for another origin", async () => {
+  test("has a new ticket after each accepted redirect, and follows none with a write to another origin", async () => {
     const { url, stranger, seen, order, notes, clients } = await callerAndCallee();
+    const headers = { "Nemcon-Accept": "302, 303, 307, 308", authorization: "secret" };
     for (const post of [clients.fetch, clients.Request, clients.axios]) {
       for (const path of ["307?/308?/201", "302?/201", "303?/201"])
-        expect(await order(() => post(`${url}/${path}`))).toMatchObject({ kind: "committed", value: 201 });
-      await order(() => post(`${url}/307?${stranger}`, { headers: { authorization: "secret" } }).catch(ignore));
-      expect((await notes()).slice(4)).toEqual(["body", "GET undefined", "GET undefined"]);
+        expect(await order(() => post(`${url}/${path}`, { headers }))).toMatchObject({ kind: "committed", value: 201 });
+      await expect(order(() => post(`${url}/307?${stranger}`, { headers }).catch(ignore))).rejects.toThrow("redirect");
+      expect((await notes()).slice(3)).toEqual(["body", "GET undefined", "GET undefined"]);
+      await order(() => post(`${url}/303?${stranger}`, { headers }).catch(ignore));
+      await notes();
     }
     expect(seen.strangers).toEqual(Array.from({ length: 3 }, () => [undefined, undefined]));
     const moved = `${url}/307?/200`;
     const outcome = await order(async () => {
       expect((await fetch(moved, { redirect: "manual" })).status).toBe(307);
       await expect(fetch(moved, { redirect: "error" })).rejects.toThrow("fetch failed");
-      await expect(clients.stream(moved)).rejects.toThrow("fetch failed");
+      await expect(clients.stream(moved, { headers })).rejects.toThrow("fetch failed");
       const { redirected, url: last } = await fetch(moved);
       return [redirected, last];
     });

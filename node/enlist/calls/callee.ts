@@ -8,7 +8,7 @@ import {
   callHeader,
   invitesRepeat,
   isFailedCall,
-  isSuccess,
+  isSuccessfulCall,
   malformedAccept,
   mayWrite,
   portOf,
@@ -51,6 +51,12 @@ export function misspelledCallee(scope: CallScope, names: readonly string[]): Ca
   return scopeCallee(scope, ({ name }) => Promise.reject(scope.refuse(`${name} ${why}`)));
 }
 
+/** For a call that may write, and follows a named service's redirect to an address that is not named. */
+export function redirectedCallee(scope: CallScope): Callee {
+  const why = "follows the redirect of a named service, and would commit alone. Name this address in services too.";
+  return scopeCallee(scope, ({ name }) => Promise.reject(scope.refuse(`${name} ${why}`)));
+}
+
 /** @param callWithin takes the calls that begin while the scope is open */
 function scopeCallee(scope: CallScope, callWithin: Callee["call"]): Callee {
   return {
@@ -87,7 +93,9 @@ async function invite(
       const overlaps = call.mayEndEarly && noProof === null ? port.overlaps : undefined;
       const onAnswer: OnAnswer = (answer, part) => {
         overlaps?.noteAnswer(ticket, part === ALONE);
-        if (isFailedCall(answer) || (noProof === null && isSuccess(answer, accepted))) return;
+        const target = answer.status >= 300 && answer.status < 400 ? URL.parse(answer.location ?? "") : null;
+        if (target !== null) scope.redirectedTo.add(target.origin);
+        if (isFailedCall(answer) || (noProof === null && isSuccessfulCall(answer, accepted))) return;
         const why = noProof === null ? refusalOf(call.name, answer) : unproven(call.name, answer, NO_PROBE).message;
         if (mayWrite(call.method)) noteRefusal(scope, call.name, answer, why);
         else isRefusedRead = invitesRepeat(answer);

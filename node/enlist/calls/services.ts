@@ -8,7 +8,7 @@ import { isReadOnlyCall, refuseWrite } from "../core/read-only-call.ts";
 import { interceptChannels, interceptGrpc } from "./grpc/channels.ts";
 import { invalid, serviceOptionsOf, type EnlistOptions } from "../options.ts";
 import { addressOf, checkedAddress, covers, resembles, textOf, type ServiceAddress } from "./addresses.ts";
-import { calleeOf, misspelledCallee, type CalledService } from "./callee.ts";
+import { calleeOf, misspelledCallee, redirectedCallee, type CalledService } from "./callee.ts";
 import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
 import { interceptHttp2 } from "./http2.ts";
@@ -52,7 +52,9 @@ function currentCallees(): Callees | null {
     const called = addressOf(url);
     const service = serviceAt(called);
     if (service !== undefined) return calleeOf(scope, service);
-    const similar = mayWrite(method) ? namesLike(called) : [];
+    if (!mayWrite(method)) return null;
+    if (scope.redirectedTo.has(url.origin)) return redirectedCallee(scope);
+    const similar = namesLike(called);
     return similar.length === 0 ? null : misspelledCallee(scope, similar);
   };
 }

@@ -42,6 +42,13 @@ export const KEY_WITHOUT_HOLDER = responseOf(
   "This call has an Idempotency-Key, and its transaction has none, so a repeat would take effect again. Give the key to the caller's transact, or leave the header out.",
 );
 
+/** For a request with a ticket whose response has the status 200 after a failure too. */
+export const HIDDEN_STATUS = responseOf(
+  500,
+  "INVALID_REQUEST",
+  "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this middleware, so a failure would commit. Use unary calls of Connect's own protocol, or a server of grpc-js.",
+);
+
 export const handlerFailed = (): Error =>
   new NemconError("NOT_ACTIVE", "The service's handler has answered with a 5xx status, so its request is rolled back.");
 export const callerGone = (): Error =>

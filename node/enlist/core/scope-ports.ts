@@ -84,6 +84,8 @@ export interface CallScope extends ScopeState {
   /** Whether its response reports a failure that its caller does not accept. Then no such call may commit. */
   hasRefused: boolean;
   readonly repeats: CallRepeats;
+  /** The origins to which named services have redirected its calls. */
+  readonly redirectedTo: Set<string>;
   /** Counts an outgoing call. @returns what its callee is told */
   nextCall(): CallProgress;
   /** For work that begins after the scope has closed. Waits for the decision. @throws unless it is a commit */

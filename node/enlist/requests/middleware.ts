@@ -15,6 +15,7 @@ import { addHeaders, bindEvents, replaceResponse, scopes, wholeResponse, type Fe
 import {
   BAD_TICKET,
   callerGone,
+  HIDDEN_STATUS,
   KEY_WITHOUT_HOLDER,
   PAST_PROXY,
   PAST_PROXY_DETAIL,
@@ -53,6 +54,7 @@ const HEADER = "nemcon-ticket";
 const CONTEXT = "nemcon-context";
 const CALL = "nemcon-call";
 const ACCEPT = "nemcon-accept";
+const HIDES_STATUS = /^application\/(?:grpc|connect\+)/i;
 
 interface Served {
   readonly pool: EnlistedPool;
@@ -141,6 +143,7 @@ function serveReadOnly(call: ReadOnlyCall, { request, response }: NodeExchange, 
 function refusalOf({ keyed }: Served, method: string, header: HeaderOf): FailureResponse | null {
   if (!mayWrite(method)) return null;
   if (header(HEADER) === undefined) return lacksTicket(header) ? PAST_PROXY : null;
+  if (HIDES_STATUS.test(String(header("content-type")))) return HIDDEN_STATUS;
   const ignoresKey = keyed !== null && header(KEY_HEADER) !== undefined;
   return ignoresKey && progressIn(header(CALL)).isKeyed !== true ? KEY_WITHOUT_HOLDER : null;
 }

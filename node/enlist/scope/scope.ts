@@ -52,6 +52,7 @@ export class RunningScope implements TransactionScope {
   readonly heldMessages = new HeldMessages();
   readonly waits = new WaitClock();
   readonly repeats = new CallRepeats();
+  readonly redirectedTo = new Set<string>();
   failure: Error | null = null;
   rollbackMark: Error | null = null;
   refusedCall: RefusedCall | null = null;

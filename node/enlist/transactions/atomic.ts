@@ -7,6 +7,7 @@ import { checkResult } from "../core/lazy-results.ts";
 import { invalid } from "../options.ts";
 import { refuseWithinPlainTransaction } from "../effects/plain-transactions.ts";
 import type { EnlistedPool, TransactionScope } from "../core/scope-ports.ts";
+import { responseBehind } from "./returned-response.ts";
 import { transact } from "./transact.ts";
 
 /** A transaction that has begun can't honour these, and the work must mean the same in both cases. */
@@ -42,8 +43,10 @@ export async function atomic<T>(
   const scope = currentScope();
   if (scope?.isClosed === false) return joining(scope, work);
   refuseWithinPlainTransaction("atomic", "call it in service.outside if it is meant to commit alone");
-  const outcome = await transact(pool, () => work(), options);
-  if (outcome.kind === "committed") return outcome.value;
+  const outcome = await transact(pool, () => work(), options).catch(
+    (thrown: unknown) => ({ kind: "response", value: responseBehind(thrown) as T }) as const,
+  );
+  if (outcome.kind === "committed" || outcome.kind === "response") return outcome.value;
   if (outcome.kind === "aborted") throw new TransactionAborted(outcome);
   const transaction = outcome.transaction ?? "";
   throw new NemconError("DEADLINE_EXCEEDED", `It is not known whether the transaction ${transaction} has committed.`, {

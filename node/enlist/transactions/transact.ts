@@ -9,6 +9,7 @@ import { causeOf } from "../core/failure-response.ts";
 import { holdShutdown } from "../core/waiting-work.ts";
 import { isReadOnlyCall, refuseWrite } from "../core/read-only-call.ts";
 import { TransactAdmission } from "../scope/admission.ts";
+import { judgeResult } from "./returned-response.ts";
 import { keyedOptions, noteKeyedRun } from "./transact-options.ts";
 import { invalid } from "../options.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
@@ -65,7 +66,7 @@ export async function transact<T>(
       attemptOrigin({ transaction, timeoutMs: options?.timeoutMs, hasCommitted, admission, isKeyed }),
     );
     last.scope = scope;
-    const running = scope.run(() => work(transaction));
+    const running = scope.run(async () => judgeResult(scope, await work(transaction)));
     return options?.key === undefined ? running : running.finally(() => noteKeyedRun(pool, scope));
   };
   // A transaction that its parent awaits must not queue behind that one.

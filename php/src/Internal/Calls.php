@@ -25,8 +25,8 @@ final class Calls
 {
     /** The sidecar takes calls to other services on loopback. */
     public const LOOPBACK = ['127.0.0.1', 'localhost', '[::1]'];
-    /** The numbers of curl for an unknown host and a refused connection. */
-    private const UNREACHED = [6, 7];
+    /** The numbers of curl for an unknown host and a refused connection. Guzzle 8 has them only in the message. */
+    private const UNREACHED = '/^cURL error [67]:/';
     private const OPTIONS_OF_RESPONSE = ['sink', 'on_headers', 'on_stats', 'progress'];
 
     /** A middleware for Guzzle. A call that has failed for nemcon fails the request, whatever the handler does. */
@@ -88,8 +88,8 @@ final class Calls
         }
         $sent = $named->needsProbe() ? self::probe($named, $call, $options, $send)->then($sendCall) : $sendCall();
         return $sent->otherwise(function (mixed $error) use ($named) {
-            $number = $error instanceof ConnectException ? $error->getHandlerContext()['errno'] ?? 0 : 0;
-            $named->report['isUnreached'] = in_array($number, self::UNREACHED, true);
+            $named->report['isUnreached'] = $error instanceof ConnectException
+                && preg_match(self::UNREACHED, $error->getMessage());
             return Create::rejectionFor($error);
         });
     }

@@ -23,6 +23,8 @@ use Symfony\Component\HttpFoundation\Response;
 final class Middleware
 {
     public const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
+    private const HIDDEN_STATUS = "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this "
+        . "middleware, so a failure would commit. Use unary calls of Connect's own protocol.";
 
     /** The last one, which the response names. */
     private ?Failure $failure = null;
@@ -80,6 +82,9 @@ final class Middleware
         }
         if (!preg_match('/^[\w.-]+~[\w-]{22}$/D', $ticket)) {
             return $this->failed(400, new Failure('TICKET_REFUSED', 'This is no ticket.'));
+        }
+        if (preg_match('~^application/(grpc|connect\+)~i', (string) $request->header('Content-Type'))) {
+            return $this->failed(500, new Failure('INVALID_REQUEST', self::HIDDEN_STATUS));
         }
         // The request has not passed its proxy. With the context `none`, its calls would commit alone.
         if (Current::$context === 'none') {

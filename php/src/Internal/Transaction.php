@@ -90,7 +90,7 @@ final class Transaction
 
     private function runOnce(): array
     {
-        [$run, $this->thrown, $this->hasWorked] = [new Run(), null, false];
+        [$run, $this->result, $this->thrown, $this->hasWorked] = [new Run(), null, null, false];
         $expected = new ExpectedCalls($this->work, storage_path('framework/cache'));
         try {
             $headers = Current::$exchange?->beginHeaders() ?? [];
@@ -144,9 +144,12 @@ final class Transaction
             $value = null;
             $part->run(function () use (&$value) {
                 $value = $this->callWork();
-                return new Response();
+                return new Response('', $this->status());
             });
-            return $part->isRollbackOnly() ? ['threw' => 'setRollbackOnly'] : ['value' => $value];
+            $response = $this->status() >= 400 ? Run::answer($this->status(), fn () => null) : null;
+            return $part->isRollbackOnly()
+                ? ['threw' => 'setRollbackOnly']
+                : ['value' => $value, 'response' => $response];
         } catch (Throwable $thrown) {
             // nemcon knows more of the part's own failure.
             $this->thrown = $thrown === $part->failure() ? null : $thrown;
@@ -155,6 +158,12 @@ final class Transaction
             $restoreQueues();
             [Current::$part, Current::$enclosing, Current::$context] = $outer;
         }
+    }
+
+    /** nemcon judges work that returns a response by that status. */
+    private function status(): int
+    {
+        return $this->result instanceof Response ? $this->result->getStatusCode() : 200;
     }
 
     /** @return ?string what is stored with the key */
@@ -199,6 +208,9 @@ final class Transaction
     {
         [$id, $isRetryable] = [$answer['transaction'], $answer['retryable'] ?? false];
         $ask = "The transaction may have committed: ask by nemcon tx show $id";
+        if ($answer['outcome'] === 'aborted' && !empty($answer['isOwn']) && !$this->thrown && $this->status() >= 400) {
+            return $this->result;
+        }
         return match ($answer['outcome']) {
             'committed' => isset($answer['isRepeat']) ? json_decode((string) $answer['value'], true) : $this->result,
             'aborted' => throw $this->thrown && ($answer['isOwn'] ?? false)

@@ -6,7 +6,7 @@ import inspect
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractContextManager, closing, suppress
 from typing import Any
-from urllib.parse import parse_qs, quote, unquote, urlsplit
+from urllib.parse import quote
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
 from django.conf import settings
@@ -184,7 +184,7 @@ class Middleware:
     def _whole_response(self, scope: Scope, request: Any) -> tuple[Any, bytes]:
         response = (async_to_sync(self._get_response) if self._is_async else self._get_response)(request)
         # Django REST framework renders exceptions within the view.
-        scope.hides_failure |= getattr(response, "exception", None) is True or _asks_for_login(request, response)
+        scope.hides_failure |= getattr(response, "exception", None) is True
         return response, _read_stream(scope, response) if response.streaming else response.content
 
     async def _own_async(self, request: Any, has_key: bool) -> Any:
@@ -235,14 +235,6 @@ def _naming(exchange: Exchange, response: Any) -> Any:
     if transaction := exchange.named_transaction():
         response[TRANSACTION_HEADER] = transaction
     return response
-
-
-def _asks_for_login(request: Any, response: Any) -> bool:
-    """`login_required`, its middleware and the admin redirect to a login page that leads back to this request."""
-    if response.status_code != 302:
-        return False
-    back = parse_qs(urlsplit(response.get("Location", "")).query).get("next", [])
-    return any(unquote(urlsplit(each).path) == request.path for each in back)
 
 
 def _response_of(answer: Answer) -> HttpResponse:

@@ -48,7 +48,7 @@ from ._scope.stand_ins import stand_in_for
 from ._scope.unjoined import check_unjoined
 from ._transactions.arguments import NOT_GIVEN, given_key
 from ._transactions.consumer import ConsumeOptions, Consumer, Stop
-from ._transactions.own_transaction import ScopedWork, participant_of, transact_own
+from ._transactions.own_transaction import ScopedWork, judged, participant_of, transact_own
 
 __all__ = ["Service", "enlist"]
 
@@ -213,11 +213,11 @@ class Service(BlockingService):
 
 
 def _scoped[T](bridge: Bridge, work: Callable[[Transaction], Awaitable[T]]) -> ScopedWork[T]:
-    def begin(transaction: Transaction) -> Awaitable[T]:
+    async def run(scope: Scope, transaction: Transaction) -> T:
         transaction._has_worked = True
-        return work(transaction)
+        return judged(scope, await work(transaction))
 
-    return lambda scope, ticket, tx: bridge.on_loop(lambda: _run_in(scope, ticket, lambda: begin(tx)))
+    return lambda scope, ticket, tx: bridge.on_loop(lambda: _run_in(scope, ticket, lambda: run(scope, tx)))
 
 
 async def _run_in[T](scope: Scope, ticket: str | None, work: Callable[[], Awaitable[T]]) -> T:

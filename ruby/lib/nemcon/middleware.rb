@@ -7,6 +7,9 @@ module Nemcon
   class Middleware
     TRANSACTION_CONTEXT = /\A([0-9a-f]{32}|unproxied|readonly)\z/
     SAFE_METHODS = %w[GET HEAD OPTIONS TRACE].freeze
+    HIDES_STATUS = %r{\Aapplication/(grpc|connect\+)}i
+    HIDDEN_STATUS = "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this middleware, so a " \
+                    "failure would commit. Use unary calls of Connect's own protocol."
 
     def self.bypassed_proxy
       Failure.new("INVALID_REQUEST",
@@ -60,6 +63,7 @@ module Nemcon
       unless env["HTTP_NEMCON_TICKET"].b.match?(/\A[\w.-]+~[\w-]{22}\z/)
         return failed(env, 400, Failure.new("TICKET_REFUSED", "This is no ticket."))
       end
+      raise Failure.new("INVALID_REQUEST", HIDDEN_STATUS) if env["CONTENT_TYPE"].to_s.b.match?(HIDES_STATUS)
 
       request.context = Request::UNPROXIED if [Request::NO_CONTEXT, ""].include?(request.context)
       request.part = env["nemcon.part"] = Part.for(env)
@@ -127,14 +131,6 @@ module Nemcon
   module Controller
     def rescue_with_handler(...)
       Request.part&.note_exception
-      super
-    end
-
-    private
-
-    # A `before_action` that redirects, as to a login page, has refused the request: its action has not run.
-    def halted_callback_hook(...)
-      Request.part&.note_exception if response.redirect?
       super
     end
   end

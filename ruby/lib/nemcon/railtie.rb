@@ -74,7 +74,7 @@ module Nemcon
     end
     ActiveSupport.on_load(:active_record_sqlite3adapter) { prepend SqliteWaits if ActiveRecord::VERSION::MAJOR < 8 }
     ActiveSupport.on_load(:action_controller) do
-      Requirements.prepend_to(self, %i[rescue_with_handler halted_callback_hook], Controller)
+      Requirements.prepend_to(self, %i[rescue_with_handler], Controller)
     end
     ActiveSupport.on_load(:action_mailer) do
       Requirements.prepend_to(Mail::Message, %i[deliver deliver!], MailCopy, AfterCommit.new(:deliver, :deliver!))

@@ -96,7 +96,9 @@ const runReport = fields({
   threw: optional.describe("The type of the error with which the work has ended."),
   response: fields({ ...answer, accept: optional })
     .optional()
-    .describe("In the middle of a chain: the handler's response, and its request's header Nemcon-Accept."),
+    .describe(
+      "The response that the work has returned, and in the middle of a chain its request's header Nemcon-Accept.",
+    ),
   isUnstarted: flag.default(false).describe("The package's own part has failed before any of the work ran."),
   once: anyText.optional().describe("Packages of 0.25.0 send it during an upgrade, and it has no effect."),
   value: optional.describe("The work's result as JSON, which is stored with the idempotency key."),

@@ -84,7 +84,7 @@ export interface RunReport {
   readonly isClosing?: boolean;
   /** The type of the work's own error; empty: it has returned. */
   readonly threw: string;
-  /** The handler's response in the middle of a chain, and the header Nemcon-Accept of its request. */
+  /** The response that the work has returned, and in the middle of a chain the header Nemcon-Accept of its request. */
   readonly response?: (ReportedAnswer & { readonly accept: string }) | undefined;
   /** Whether its own part has failed before any of the work ran. */
   readonly isUnstarted?: boolean;

@@ -6,7 +6,7 @@
 import { NemconError } from "../errors/index.ts";
 import { FailedCall, FAILURE_HEADER, printable, ROLLBACK_HEADER } from "./failed-call.ts";
 
-/** A header of a call: the statuses from 400 to 499 that count as its successes. */
+/** A header of a call: the statuses from 300 to 499 that count as its successes. */
 export const ACCEPT_HEADER = "Nemcon-Accept";
 /** A malformed ticket. A service that joins refuses it, and runs no handler. */
 export const PROBE = "probe";
@@ -18,6 +18,8 @@ export interface CallAnswer {
   readonly failure?: string | undefined;
   /** The header Nemcon-Rollback. */
   readonly rollback?: "always" | "after-call" | undefined;
+  /** The header Location. */
+  readonly location?: string | undefined;
 }
 
 const SAFE_METHODS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS", "TRACE"]);
@@ -40,17 +42,17 @@ export function answerOf(status: number, header: (name: string) => unknown): Cal
   const said = text(ROLLBACK_HEADER);
   // A value that is not known must not commit.
   const rollback = said === undefined || said === "after-call" ? said : "always";
-  return { status, failure: text(FAILURE_HEADER), rollback };
+  return { status, failure: text(FAILURE_HEADER), rollback, location: text("Location") };
 }
 
 /** @param header the value of Nemcon-Accept @returns null: it is malformed */
 export function acceptedIn(header: string | null | undefined): number[] | null {
   const words = header ? header.split(",").map((word) => word.trim()) : [];
-  return words.every((word) => /^4\d\d$/.test(word)) ? words.map(Number) : null;
+  return words.every((word) => /^[34]\d\d$/.test(word)) ? words.map(Number) : null;
 }
 
 export function malformedAccept(call: string): NemconError {
-  const message = `The header ${ACCEPT_HEADER} of ${call} must list statuses from 400 to 499, such as "404, 409".`;
+  const message = `The header ${ACCEPT_HEADER} of ${call} must list statuses from 300 to 499, such as "404, 409".`;
   return new NemconError("INVALID_REQUEST", message);
 }
 
@@ -59,9 +61,16 @@ export function countedStatus({ status, rollback }: CallAnswer): number {
   return status < 400 && rollback === "after-call" ? 400 : status;
 }
 
+/** For a handler's own response, which may well be a redirect, as after a form. */
 export function isSuccess(answer: CallAnswer, accepted: readonly number[] = []): boolean {
   const status = countedStatus(answer);
   return status < 400 || accepted.includes(status);
+}
+
+/** A redirect may lead to a login page, and so does not show that the call was carried out. */
+export function isSuccessfulCall(answer: CallAnswer, accepted: readonly number[]): boolean {
+  const status = countedStatus(answer);
+  return status < 300 || accepted.includes(status);
 }
 
 /** Whether the transaction aborts at once. A refused ticket has the status 400, and may be due to a restart, which is retried. */

@@ -3,7 +3,15 @@
  * as it comes, and the HTTP API those that a package reports after its work.
  */
 
-import { invitesRepeat, isSuccess, refusalOf, standsForCall, unproven, type CallAnswer } from "./call-answers.ts";
+import {
+  invitesRepeat,
+  isSuccess,
+  isSuccessfulCall,
+  refusalOf,
+  standsForCall,
+  unproven,
+  type CallAnswer,
+} from "./call-answers.ts";
 import { CallRepeats } from "./call-repeats.ts";
 import { afterRefusal, FailedCall, ROLLBACK_HEADER, type RefusedCall } from "./failed-call.ts";
 
@@ -44,7 +52,7 @@ export class CallLedger {
   enterAnswer({ name, writes, accepted }: LedgerCall, answer: CallAnswer): TicketFate {
     this.hasWritingCall ||= writes;
     if (isOwnFailure(answer)) throw failureOfAnswer(name, answer);
-    if (isSuccess(answer, accepted)) return "used";
+    if (isSuccessfulCall(answer, accepted)) return "used";
     if (writes) {
       this.refusal ??= new FailedCall(refusalOf(name, answer));
       this.refused ??= { name, status: answer.status };

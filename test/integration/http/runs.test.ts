@@ -132,6 +132,13 @@ test.for([
     { failure: "INVALID_REQUEST No COPY." },
     { detail: expect.not.stringContaining("Check that") },
   ],
+  ["a redirect of a call that may write", [answered(302)], {}, aborted("Nemcon-Accept: 302")],
+  ["a redirect that the call accepts", [answered(303, { accept: "303" })], {}, committed],
+  ["a redirect of a read", [answered(302, { method: "GET" })], {}, committed],
+  ["work that returns a redirect", [answered(200)], { response: { status: 302 } }, committed],
+  ["work that returns a 402 after a call", [answered(200)], { response: { status: 402 } }, aborted("402", true)],
+  ["work that returns a 402 without a call", [], { response: { status: 402 } }, committed],
+  ["work that returns a 503", [], { response: { status: 503 } }, aborted("503", true)],
   ["a call without an answer", [{ probe: PROOF }], {}, aborted("gave no answer")],
   ["a malformed Nemcon-Accept", [answered(200, { accept: "2xx" })], { threw: "Error" }, aborted("must list")],
   [
@@ -340,7 +347,16 @@ test("a failed PREPARE does not undo the commit that an early report has asked f
 test("a transaction that ends while its key is taken begins no work", async () => {
   const ended = { kind: "aborted", transaction: "t", reason: "CANNOT_PREPARE", detail: "Use 2pc.", retryable: false };
   const service = { begin: async () => ({ transaction: "t", began: 1, used: null }), abort: async () => ended };
-  const request = { participant: "a", process: "p", ...LEFT, key: "k", keyAt: "", protocol: "", calls: [STOCK] };
+  const request = {
+    participant: "a",
+    process: "p",
+    ...LEFT,
+    key: "k",
+    keyAt: "",
+    protocol: "",
+    attempts: 1,
+    calls: [STOCK],
+  };
   const runs = new Runs(service as never);
   expect(await runs.begin({ ...LEFT, signal: null }, { ...request, past: null, joins: null })).toMatchObject({
     next: "return",

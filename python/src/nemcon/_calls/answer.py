@@ -20,6 +20,8 @@ class Answer:
     was_repeated: bool = False
     # Whether the callee has reported a failure that the status does not show.
     hides_failure: bool = False
+    # The header Location.
+    location: str = ""
 
     @property
     def reason(self) -> str:
@@ -44,7 +46,9 @@ class Answer:
 
 
 def http_answer(status: int, headers: Mapping[str, str]) -> Answer:
-    return Answer(status, headers.get(FAILURE_HEADER, ""), hides_failure=headers.get(ROLLBACK_HEADER) == "after-call")
+    hides_failure = headers.get(ROLLBACK_HEADER) == "after-call"
+    location = headers.get("Location", "")
+    return Answer(status, headers.get(FAILURE_HEADER, ""), hides_failure=hides_failure, location=location)
 
 
 def no_answer(error: BaseException) -> Answer:

@@ -16,11 +16,12 @@ from .._core.admission import running
 from .._core.bridge import in_own_thread
 from .._core.client import Branch
 from .._core.proof import OF_BODY, Proof, unproven
-from .._core.statuses import ACCEPT_HEADER, counted_status, is_failure
+from .._core.statuses import ACCEPT_HEADER, counted_status, is_failed_call
 from .._effects.join import TIMEOUT_S
 from .._errors import PROBE_TICKET, TICKET_HEADER, NemconError, TransactionAborted, is_of_stub
 from .._gate.progress import CALL_HEADER
 from .._scope.scope import Scope
+from .addresses import address_of
 from .answer import Answer, no_answer
 
 # A timeout of 0 would make a socket non-blocking.
@@ -126,7 +127,9 @@ class Call:
     def _judge(self, answer: Answer) -> None:
         calls = self._scope.calls
         status = counted_status(answer.status, answer.hides_failure)
-        if not is_failure(status, self._accepted):
+        if 300 <= answer.status < 400 and (target := address_of(answer.location)):
+            calls.redirected_to.add(target._replace(path=""))
+        if not is_failed_call(status, self._accepted):
             return
         if answer.invites_repeat:
             calls.deferrals[self._name] = status

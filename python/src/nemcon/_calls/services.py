@@ -15,6 +15,7 @@ CLIENT_TRANSACT = (
     "{} would commit by itself, since nemcon.transact gives a call no ticket. "
     "Use service.transact, pass a ticket with invite, or make the call in nemcon.outside()."
 )
+REDIRECTED = "{} follows the redirect of a named service, and would commit alone. Name this address in services too."
 UNNAMED = (
     "{} would commit alone, since the option services names only {}. "
     "Name its address as it is spelled here, or make the call in nemcon.outside()."
@@ -50,6 +51,8 @@ def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call |
     if writes:
         if service is not None:
             raise _refusal(run, CLIENT_TRANSACT.format(name))
+        if scope is not None and scope.is_open and called._replace(path="") in scope.calls.redirected_to:
+            raise scope.refuse(REDIRECTED.format(name))
         similar = [str(address) for address in named_services if address.resembles(called)]
         if similar and (scope is None or scope.is_open):
             raise _refusal(run, UNNAMED.format(name, ", ".join(similar)))

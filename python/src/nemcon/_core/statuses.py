@@ -16,8 +16,8 @@ def accepted_statuses(header: str | None) -> frozenset[int]:
     """Reads the header Nemcon-Accept."""
     if not header:
         return frozenset()
-    if not re.fullmatch(r" *4[0-9]{2} *(, *4[0-9]{2} *)*", header):
-        raise NemconError("INVALID_REQUEST", f'{ACCEPT_HEADER} names statuses from 400 to 499, such as "404, 409".')
+    if not re.fullmatch(r" *[34][0-9]{2} *(, *[34][0-9]{2} *)*", header):
+        raise NemconError("INVALID_REQUEST", f'{ACCEPT_HEADER} names statuses from 300 to 499, such as "404, 409".')
     return frozenset(map(int, header.split(",")))
 
 
@@ -27,4 +27,10 @@ def counted_status(status: int, hides_failure: bool) -> int:
 
 
 def is_failure(status: int, accepted: frozenset[int]) -> bool:
+    """For a handler's own response, which may well be a redirect, as after a form."""
     return status >= 400 and status not in accepted
+
+
+def is_failed_call(status: int, accepted: frozenset[int]) -> bool:
+    """A redirect may lead to a login page, and so does not show that the call was carried out."""
+    return status >= 300 and status not in accepted

@@ -27,6 +27,11 @@ WsgiApp = Callable[[dict[str, Any], Any], Iterable[bytes]]
 Enter = Callable[[Scope, str | None, Callable[[], bool]], AbstractAsyncContextManager[None]]
 
 TRANSACTION_CONTEXT = re.compile("[0-9a-f]{32}|unproxied|readonly")
+HIDES_STATUS = re.compile(r"application/(grpc|connect\+)", re.IGNORECASE)
+HIDDEN_STATUS = (
+    "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this middleware, so a failure would commit. "
+    "Use unary calls of Connect's own protocol, or a server of grpcio."
+)
 KEY_BESIDE_TICKET = (
     "This call has an Idempotency-Key, but its transaction has no key, so a repeat would run again. "
     "Give the key to the caller's transact, or remove the header."
@@ -39,7 +44,7 @@ def is_plain(source: Source, ticket: str | None) -> bool:
 
 def meta_header(meta: dict[str, Any]) -> Callable[[str], str | None]:
     """Reads the headers of a WSGI environ, or of Django's META."""
-    return lambda name: meta.get("HTTP_" + name.upper().replace("-", "_"))
+    return lambda name: meta.get(("" if name == "content-type" else "HTTP_") + name.upper().replace("-", "_"))
 
 
 def take_accept(meta: dict[str, Any]) -> str | None:
@@ -63,6 +68,8 @@ def early_refusal(source: Source, method: str, header: Callable[[str], str | Non
         return None
     if call := read_only_call(header):
         return Answer(*failure_response(call.refuse_write()))
+    if ticket is not None and HIDES_STATUS.match(header("content-type") or ""):
+        return Answer(*failure_response(NemconError("INVALID_REQUEST", HIDDEN_STATUS)))
     has_key = source.options.idempotency is not None and header("idempotency-key") is not None
     if ticket is not None and has_key and not progress_in(header("nemcon-call") or "").is_keyed:
         return Answer(*failure_response(NemconError("INVALID_REQUEST", KEY_BESIDE_TICKET)))

@@ -14,6 +14,8 @@ class ScopeCalls:
         self.may_have_written = False
         # The first refusal of a call that may write. The request goes on, but it can't commit.
         self.refusal: NemconError | None = None
+        # The origins to which named services have redirected its calls.
+        self.redirected_to: set[object] = set()
         # By the name of a call: the status after which clients try again, such as 429.
         self.deferrals: dict[str, int] = {}
         # By the name of a call: the abort that its callee's outage has caused.

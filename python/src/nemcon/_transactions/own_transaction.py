@@ -13,6 +13,21 @@ from .._scope.scope import Scope
 # Enters the scope with the ticket, and runs the application's work there.
 type ScopedWork[T] = Callable[[Scope, str, Transaction], T]
 
+FRAMEWORKS = ("django", "starlette", "werkzeug")
+
+
+class _FailedResponse(Exception):
+    """Its argument is a response that the work has returned, and that rolls it back."""
+
+
+def judged[T](scope: Scope, result: T) -> T:
+    """Work that returns its framework's response is judged by that status (docs/use/aborts.md#what-a-status-does)."""
+    is_of_framework = any(kind.__module__.partition(".")[0] in FRAMEWORKS for kind in type(result).__mro__)
+    status = getattr(result, "status_code", 200) if is_of_framework and hasattr(result, "set_cookie") else 200
+    if status >= (400 if scope.calls.may_have_written else 500):
+        raise _FailedResponse(result)
+    return result
+
 
 def participant_of(source: Source) -> str:
     participant = source.participant
@@ -26,7 +41,7 @@ def scoped[T](work: Callable[[Transaction], T]) -> ScopedWork[T]:
         with scope.reporting(), scope.entered(ticket):
             transaction._has_worked = True
             value: T = evaluated(finished(work(transaction)))
-            return value
+            return judged(scope, value)
 
     return run
 
@@ -68,4 +83,8 @@ def transact_own[T](
 
     admission = Admission(run, timeout_s, source, has_key=key is not None)
     api = _Api(source.options.url, timeout_s)
-    return run_transaction(api, admission, run, key, participant, shared, attempts, exchange)
+    try:
+        return run_transaction(api, admission, run, key, participant, shared, attempts, exchange)
+    except _FailedResponse as failed:
+        response: T = failed.args[0]
+        return response

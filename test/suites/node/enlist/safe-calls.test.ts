@@ -62,13 +62,52 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     await expect(order()).rejects.toThrow(`POST ${url}/409 answered 409, so the transaction rolls back`);
     await expect(order({ "Nemcon-Accept": "404" })).rejects.toThrow("Nemcon-Accept: 409");
     await expect(order({}, refuse)).rejects.toThrow(/^no$/);
-    await expect(order({ "Nemcon-Accept": "500" })).rejects.toThrow("from 400 to 499");
+    await expect(order({ "Nemcon-Accept": "500" })).rejects.toThrow("from 300 to 499");
     expect(await items()).toBe("");
     expect([(await order({ "Nemcon-Accept": "404, 409" })).kind, await items()]).toEqual([
       "committed",
       "order 409,stock",
     ]);
     expect([(await service.transact(() => fetch(`${url}/404`))).kind, await items()]).toEqual(["committed", "stock"]);
+  });
+
+  test("a write that is redirected to a login page is no success, unless that status is accepted", async () => {
+    const { enlisted, naming, items } = open();
+    const { service: stock } = enlisted();
+    const url = await serveHttp((request, response) =>
+      stock.middleware(request, response, () =>
+        response.writeHead(request.url === "/login" ? 200 : 302, { location: "/login" }).end(),
+      ),
+    );
+    const { service, put } = naming({ [url]: "safe" });
+    const order = (headers = {}) => service.transact(() => put("order").then(() => post(url, headers)));
+    await expect(order()).rejects.toThrow("Nemcon-Accept: 302");
+    expect(await items()).toBe("");
+    expect([await order({ "Nemcon-Accept": "302" }), await items()]).toMatchObject([{ value: 200 }, "order"]);
+  });
+
+  test.for([
+    [201, "order,stock"],
+    [402, ""],
+    [503, ""],
+  ] as const)("work that returns a response of %i after a call", async ([status, left]) => {
+    const { enlisted, naming, serving, items } = open();
+    const url = await serving(enlisted(), "stock");
+    const { service, put } = naming({ [url]: "safe" });
+    const response = await service.atomic(async () => {
+      await put("order");
+      await post(`${url}/200`);
+      return new Response(null, { status });
+    });
+    expect([response.status, await items()]).toEqual([status, left]);
+  });
+
+  test("a request whose status would be in a trailer is refused before its handler", async () => {
+    const { enlisted, naming, serving, items } = open();
+    const url = await serving(enlisted(), "stock");
+    const call = () => post(`${url}/200`, { "Content-Type": "application/grpc-web+proto" });
+    const outcome = await naming({ [url]: "safe" }).service.transact(call);
+    expect([outcome, await items()]).toMatchObject([{ detail: saying("a failure would commit") }, ""]);
   });
 
   test.for(["throws", "asks for a rollback"])("the abort names the refused call of work that %s", async (how) => {

@@ -85,6 +85,20 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       expect(await shop().takeItems()).toBe("orders.2");
     });
 
+    test.for([
+      [201, "orders.a stock.b"],
+      [402, ""],
+      [503, ""],
+    ] as const)("work that returns a response of %i after a call", async ([status, items]) => {
+      const call = `CALL ${shop().originOf("stock")}/ ${JSON.stringify({ steps: ["INSERT INTO item VALUES ('b')"] })}`;
+      const after = String.raw`EVAL return \Nemcon\Laravel\Nemcon::transact(function () {
+        Item::create(['name' => 'a']);
+        $this->run(base64_decode('${btoa(call)}'));
+        return response('', ${status});
+      }, timeout: 200)->status()`;
+      expect(await outcomeOf([], { after })).toMatchObject({ after: status, items });
+    });
+
     test("a job runs only after a commit, and the queue is the real one afterwards", async () => {
       const job = String.raw`EVAL dispatch(new \Shop\StepJob("INSERT INTO item VALUES ('job')"))`;
       expect(await outcomeOf([job, "RAISE"])).toMatchObject({ ended: "own error", items: "" });

@@ -463,13 +463,18 @@ describe("an atomic request", () => {
     expect(bank.seen[0]?.headers["baggage"]).toBe("a=1");
   });
 
-  test("keeps a redirect within its callee in the transaction", async () => {
+  test("keeps an accepted redirect within its callee in the transaction", async () => {
     shop.handler = saveAndCall("bank");
     bank.handler = ({ save, request }) =>
       request.url === "/moved"
         ? save()
         : { status: 307, headers: { Location: `http://${request.headers.host}/moved` } };
-    expect(await result(post())).toEqual([201, [1, 0, 1]]);
+    expect(await result(post())).toEqual([500, NOWHERE]);
+    shop.handler = async ({ save, call, request }) => {
+      save();
+      return (await call("bank", { headers: { ...contextOf(request), "Nemcon-Accept": "307" } })).status;
+    };
+    expect((await result(post()))[1]).toEqual([1, 0, 1]);
   });
 
   test("is refused above the limit, and passes at the limit", async () => {

@@ -43,7 +43,10 @@ final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSing
       dataSource = new JoiningDataSource(target);
       return dataSource;
     }
-    return StoredSession.isRepository(bean) ? StoredSession.watch(bean) : bean;
+    if (StoredSession.isRepository(bean)) {
+      return StoredSession.watch(bean);
+    }
+    return name.startsWith("clientHttp") ? Redirects.adapt(bean) : bean;
   }
 
   @Override

@@ -16,6 +16,9 @@ final class Call {
   static final String TICKET_HEADER = "Nemcon-Ticket";
   static final Set<String> SAFE_METHODS = Set.of("GET", "HEAD", "OPTIONS", "TRACE");
 
+  /** The call that this thread is sending. */
+  private static final ScopedValue<Call> SENDING = ScopedValue.newInstance();
+
   private static final Set<String> LOOPBACK = Set.of("127.0.0.1", "localhost", "[::1]");
 
   /** A client that waits for its response. */
@@ -88,7 +91,20 @@ final class Call {
     return header.matches("(?i)content-.*|transfer-encoding|expect");
   }
 
+  /** Whether a client above the asking one has seen the call. */
+  static boolean isSending() {
+    return SENDING.isBound();
+  }
+
+  static boolean isSendingTicket() {
+    return isSending() && SENDING.get().needsTicket();
+  }
+
   <R> R sendBy(Client<R> client) throws IOException {
+    return ScopedValue.where(SENDING, this).call(() -> exchange(client));
+  }
+
+  private <R> R exchange(Client<R> client) throws IOException {
     try {
       takeTicket();
       if (needsProbe()) {

@@ -9,9 +9,6 @@ import org.springframework.web.util.ContentCachingResponseWrapper;
  * it.
  */
 final class HeldResponse extends ContentCachingResponseWrapper {
-  private static final String SECURITY_FILTER =
-      "org.springframework.security.web.access.ExceptionTranslationFilter";
-
   private interface Ending {
     void send(HttpServletResponse response) throws IOException;
   }
@@ -64,10 +61,6 @@ final class HeldResponse extends ContentCachingResponseWrapper {
 
   @Override
   public void sendRedirect(String location, int status, boolean clearsBuffer) {
-    var part = Scope.joinedPart();
-    if (part != null && isRenderingRefusal()) {
-      part.noteException();
-    }
     var body = getContentAsByteArray();
     endWith(
         status,
@@ -79,18 +72,6 @@ final class HeldResponse extends ContentCachingResponseWrapper {
           response.sendRedirect(location, status, clearsBuffer);
         });
     setHeader("Location", location);
-  }
-
-  /**
-   * Spring Security throws and catches a refusal within its own chain of filters, and leaves no
-   * trace of it in the request. Only the stack shows why it redirects to the login page.
-   */
-  private static boolean isRenderingRefusal() {
-    return StackWalker.getInstance()
-        .walk(frames ->
-            frames.anyMatch(frame ->
-                frame.getClassName().equals(SECURITY_FILTER)
-                    && !frame.getMethodName().equals("doFilter")));
   }
 
   @Override

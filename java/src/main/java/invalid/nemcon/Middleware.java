@@ -10,6 +10,7 @@ import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.sql.SQLException;
+import java.util.regex.Pattern;
 
 /**
  * The first filter. It runs a request with a ticket as a part, and holds the response until that
@@ -17,6 +18,13 @@ import java.sql.SQLException;
  */
 final class Middleware implements ServletRequestListener {
   private static final String EFFECTS_ATTRIBUTE = Effects.class.getName();
+  private static final Pattern HIDES_STATUS = Pattern.compile("(?i)application/(grpc|connect\\+)");
+  private static final Failure HIDDEN_STATUS =
+      Failure.of(
+          "INVALID_REQUEST",
+          "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this filter, so a"
+              + " failure would commit. Use unary calls of Connect's own protocol, or a server of"
+              + " gRPC.");
 
   private final ApplicationBeans application;
   private final LateWork lateWork;
@@ -130,6 +138,10 @@ final class Middleware implements ServletRequestListener {
       HttpServletResponse response,
       FilterChain chain)
       throws IOException {
+    if (HIDES_STATUS.matcher(String.valueOf(request.getContentType())).lookingAt()) {
+      answer(response, HIDDEN_STATUS);
+      return;
+    }
     var scope = call.open(new Sessions(request));
     var part = scope.part();
     var held = new HeldResponse(response);

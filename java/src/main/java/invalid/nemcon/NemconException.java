@@ -1,6 +1,9 @@
 package invalid.nemcon;
 
+import java.io.IOException;
 import java.io.Serial;
+import java.util.regex.Pattern;
+import org.springframework.core.NestedExceptionUtils;
 
 /**
  * Says why a transaction has not committed, or why a call was not sent. Only after the reason
@@ -8,6 +11,7 @@ import java.io.Serial;
  */
 public final class NemconException extends RuntimeException {
   @Serial private static final long serialVersionUID = 1;
+  private static final Pattern DISCONNECT = Pattern.compile("(?i)broken pipe|connection reset");
 
   /** One of nemcon's stable reasons. */
   private final String reason;
@@ -23,9 +27,25 @@ public final class NemconException extends RuntimeException {
   }
 
   NemconException(String reason, String detail, boolean isRetryable, Throwable cause) {
-    super(reason + " " + detail, cause);
+    super(reason + " " + detail, withoutDisconnect(detail, cause));
     this.reason = reason;
     this.isRetryable = isRetryable;
+  }
+
+  /**
+   * By the last cause, Spring takes an exception for a client that has left, and then leaves the
+   * status at 200.
+   */
+  private static Throwable withoutDisconnect(String detail, Throwable cause) {
+    var last = cause == null ? null : NestedExceptionUtils.getMostSpecificCause(cause);
+    if (!(last instanceof IOException) && !DISCONNECT.matcher(detail + " " + last).find()) {
+      return cause;
+    }
+    var neutral = new IllegalStateException("A connection of the transaction has failed.");
+    if (cause != null) {
+      neutral.addSuppressed(cause);
+    }
+    return neutral;
   }
 
   /** {@return one of nemcon's stable reasons, such as CONFLICT or TIMEOUT} */

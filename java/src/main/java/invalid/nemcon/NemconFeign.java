@@ -84,7 +84,12 @@ public final class NemconFeign implements Capability {
       return client.execute(
           Request.create(
               method, request.url(), headers, body, request.charset(), request.requestTemplate()),
-          options);
+          new Request.Options(
+              options.connectTimeout(),
+              options.connectTimeoutUnit(),
+              options.readTimeout(),
+              options.readTimeoutUnit(),
+              options.isFollowRedirects() && !Call.isSendingTicket()));
     }
   }
 

@@ -27,8 +27,16 @@ public final class NemconOkHttp implements Interceptor {
     return given instanceof OkHttpClient client
             && client.getClass() == OkHttpClient.class
             && client.interceptors().stream().noneMatch(NemconOkHttp.class::isInstance)
-        ? client.newBuilder().addInterceptor(new NemconOkHttp()).build()
+        ? client.newBuilder().addInterceptor(new NemconOkHttp()).addNetworkInterceptor(NemconOkHttp::withoutRedirect).build()
         : given;
+  }
+
+  /** OkHttp follows a redirect below its interceptors, and would take the ticket along. */
+  private static Response withoutRedirect(Chain chain) throws IOException {
+    var response = chain.proceed(chain.request());
+    return response.isRedirect() && chain.request().header(Call.TICKET_HEADER) != null
+        ? response.newBuilder().removeHeader("Location").build()
+        : response;
   }
 
   @Override

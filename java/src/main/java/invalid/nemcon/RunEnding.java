@@ -30,9 +30,13 @@ final class RunEnding {
     report.compute(field, (_, _) -> value);
   }
 
-  void prepare() {
+  /** Takes the status of the response that the work has returned, by which nemcon judges it. */
+  void prepare(int status) {
+    if (status >= 400) {
+      report.put("response", Run.answer(status, _ -> null));
+    }
     try {
-      part.finish(200, this::reportEarly);
+      part.finish(status, status < 400 ? this::reportEarly : () -> {});
     } catch (SQLException error) {
       part.fail(error);
     }

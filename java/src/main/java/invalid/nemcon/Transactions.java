@@ -222,7 +222,7 @@ public final class Transactions implements DisposableBean {
       if (part.isRollbackOnly()) {
         end.note("threw", "setRollbackOnly");
       }
-      end.prepare();
+      end.prepare(Responses.statusOf(result));
       return result;
     } finally {
       Nemcon.outside(part::close);
@@ -254,6 +254,9 @@ public final class Transactions implements DisposableBean {
     }
     if (ending.thrown() != null && ending.has("isOwn", true)) {
       throw ending.thrown();
+    }
+    if (Responses.statusOf(ending.result()) >= 400 && ending.has("isOwn", true)) {
+      return ending.result();
     }
     throw new NemconException(
             (String) answer.get("reason"),

@@ -77,7 +77,9 @@ final class WebClientCalls implements InitializingBean, DisposableBean {
         .subscribeOn(Schedulers.boundedElastic())
         .then(Mono.defer(() -> call.needsProbe() ? probe(call, request, next) : Mono.empty()))
         .then(sending)
-        .doOnError(call::noteError);
+        .doOnError(call::noteError)
+        // For Redirects.
+        .contextWrite(Context.of(Call.class, call));
   }
 
   private static Mono<Void> probe(Call call, ClientRequest request, ExchangeFunction next) {
