@@ -18,7 +18,7 @@ module Nemcon
     # @param protocol [String, nil] the commit protocol, if that is not the coordinator's default
     # @param database [Boolean] false if the block only calls other services
     # @raise [Failure] if anything but the block's own exception has kept it from committing
-    # @return [Object] the block's value, and only after a commit
+    # @return [Object] the block's value, and only after a commit. After ActiveRecord::Rollback it is nil
     def transact(key: nil, key_at: nil, attempts: 1, timeout: 10, protocol: nil, database: true, &work)
       fields = { key: key&.to_s, keyAt: key_at&.to_s, attempts: (attempts unless attempts == 1), protocol: protocol&.to_s }
       Transaction.new(fields, timeout: timeout, database: database, &work).perform

@@ -30,6 +30,8 @@ module Nemcon
       answer = run_once
       answer = run_again(answer) while answer["next"] == "again" && !interrupted? && pause(answer["afterMs"])
       result_of(noted(answer))
+    rescue ActiveRecord::Rollback
+      nil
     end
 
     private

@@ -58,6 +58,14 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
       expect(await outcomeOf(["EVAL @item.save!"], options)).toMatchObject({ after: [false, []], items: "orders.a" });
     });
 
+    test("ActiveRecord::Rollback aborts, and the call returns nil", async () => {
+      const steps = [CREATE, "HOOKS", "EVAL raise ActiveRecord::Rollback"];
+      const returned = { ended: "committed", value: null, hooks: "aborted;", items: "" };
+      expect(await outcomeOf(steps, { value: "placed" })).toMatchObject(returned);
+      const inner = [CREATE, "INNER EVAL raise ActiveRecord::Rollback"];
+      expect(await outcomeOf(inner)).toMatchObject({ ended: "NOT_JOINED", items: "" });
+    });
+
     test("an interrupt ends the attempts", async () => {
       const steps = [CREATE, conflicting(), "FIRST PANIC"];
       expect(await outcomeOf(steps)).toMatchObject({ ended: "panicked", runs: 1, items: "" });

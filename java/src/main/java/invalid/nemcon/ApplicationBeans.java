@@ -9,6 +9,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.core.task.TaskDecorator;
+import org.springframework.transaction.PlatformTransactionManager;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 
 /**
@@ -21,6 +22,7 @@ final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSing
   private final ListableBeanFactory beans;
   private final ApplicationEventPublisher events;
   private volatile JoiningDataSource dataSource;
+  private volatile PlatformTransactionManager transactionManager;
   private volatile Set<String> cachedTables;
   private volatile ThreadLocals threadLocals;
 
@@ -83,6 +85,23 @@ final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSing
   /** Returns null if the application has no database. */
   JoiningDataSource dataSource() {
     return dataSource;
+  }
+
+  /** Returns that of the joined database, or null if the application has none. */
+  PlatformTransactionManager transactionManager() {
+    if (transactionManager == null) {
+      var all = beans.getBeanProvider(PlatformTransactionManager.class);
+      var joined = all.stream().filter(this::usesJoinedDatabase).toList();
+      var primary = joined.size() > 1 ? all.getIfUnique() : null;
+      if (joined.size() > 1 && (primary == null || !joined.contains(primary))) {
+        throw new NemconException(
+            "CONFIG_INVALID",
+            "The joined database has several transaction managers. Mark one as @Primary, or name"
+                + " one by a @Transactional beside @Atomic.");
+      }
+      transactionManager = joined.size() == 1 ? joined.getFirst() : primary;
+    }
+    return transactionManager;
   }
 
   ThreadLocals threadLocals() {

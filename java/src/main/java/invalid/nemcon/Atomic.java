@@ -7,8 +7,8 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
 /**
- * Runs a method of a bean as one transaction, with all services that it calls. Any exception aborts
- * it. As with {@code @Transactional}, only a call from outside the bean counts.
+ * Runs a method of a bean as one transaction, with all services that it calls. It takes the place
+ * of {@code @Transactional}, and behaves as that does, except that any exception aborts it.
  *
  * <pre>
  * &#64;Atomic(key = "'order ' + #id")

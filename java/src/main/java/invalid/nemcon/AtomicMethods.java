@@ -4,6 +4,7 @@ import java.io.Serial;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
@@ -11,7 +12,9 @@ import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
+import org.springframework.aop.Advisor;
 import org.springframework.aop.ProxyMethodInvocation;
+import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.autoproxy.AbstractBeanFactoryAwareAdvisingPostProcessor;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.DefaultPointcutAdvisor;
@@ -25,23 +28,28 @@ import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.OpPlus;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
+import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.util.ReflectionUtils;
 
 /**
- * Runs the methods that have {@link Atomic} as transactions, around all other advice of their
- * beans.
+ * Runs the methods that have {@link Atomic} as transactions. One begins where {@code @Transactional}
+ * would begin: within security and retries. A second advice stands directly around the method, so
+ * that no aspect can hide its exception.
  */
 final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor {
   @Serial private static final long serialVersionUID = 1;
 
   private final transient Supplier<Transactions> transactions;
+  private final transient Advisor beginning;
   private final transient Map<String, SpelExpression> keys = new ConcurrentHashMap<>();
 
   AtomicMethods(Supplier<Transactions> transactions) {
     this.transactions = transactions;
     var annotated = new AnnotationMatchingPointcut(null, Atomic.class, true);
-    advisor = new DefaultPointcutAdvisor(annotated, (MethodInterceptor) this::intercept);
-    setBeforeExistingAdvisors(true);
+    beginning = new DefaultPointcutAdvisor(annotated, (MethodInterceptor) this::intercept);
+    MethodInterceptor innermost =
+        call -> transactions.get().withinSpring(call.getMethod(), call::proceed);
+    advisor = new DefaultPointcutAdvisor(annotated, innermost);
     setProxyTargetClass(true);
     // Listeners and schedules have to get the proxy, and @Async has to stand before it.
     setOrder(LOWEST_PRECEDENCE - 1);
@@ -56,7 +64,17 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
           AtomicMethods::check,
           method -> AnnotatedElementUtils.hasAnnotation(method, Atomic.class));
     }
-    return super.postProcessAfterInitialization(bean, name);
+    var result = super.postProcessAfterInitialization(bean, name);
+    if (result instanceof Advised advised
+        && advised.indexOf(advisor) >= 0
+        && advised.indexOf(beginning) < 0) {
+      var outer =
+          Arrays.stream(advised.getAdvisors())
+              .takeWhile(
+                  each -> each != advisor && !(each.getAdvice() instanceof TransactionInterceptor));
+      advised.addAdvisor((int) outer.count(), beginning);
+    }
+    return result;
   }
 
   private static void check(Method method) {

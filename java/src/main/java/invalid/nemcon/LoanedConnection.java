@@ -195,8 +195,16 @@ final class LoanedConnection implements InvocationHandler {
 
   private void commit() throws SQLException {
     var synchronizations = HeldSynchronizations.holdAtEndOfConnection(part, isBeforeTransaction);
-    if (!end(true) && synchronizations != null) {
+    if (end(true)) {
+      return;
+    }
+    if (synchronizations != null) {
       synchronizations.noteRollback();
+    }
+    if (SpringTransaction.isOpen()) {
+      throw part.refuse(
+          "The work has gone on after a statement failed, so PostgreSQL has rolled all of it back."
+              + " Run that statement with the propagation NESTED, or let its exception pass.");
     }
   }
 

@@ -100,8 +100,8 @@ public final class Nemcon {
 
   /**
    * Runs work whose calls and new connections commit alone, whatever the decision is. A job that
-   * calls services needs this. A local transaction that is already open stays in the request's
-   * transaction.
+   * calls services needs this. A local transaction that your code has opened stays in the
+   * request's transaction.
    *
    * <pre>{@code
    * Nemcon.outside(() -> stock.post().uri("/recount").retrieve().toBodilessEntity());
@@ -110,7 +110,11 @@ public final class Nemcon {
    * @param work runs at once, in this thread
    */
   public static void outside(Runnable work) {
-    Scope.OUTSIDE.run(work);
+    outside(
+        () -> {
+          work.run();
+          return null;
+        });
   }
 
   /**
@@ -121,7 +125,7 @@ public final class Nemcon {
    * @return its result
    */
   public static <T> T outside(Supplier<T> work) {
-    return Scope.OUTSIDE.call(work::get);
+    return Scope.OUTSIDE.call(() -> SpringTransaction.suspendedFor(work));
   }
 
   /**

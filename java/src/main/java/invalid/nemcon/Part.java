@@ -25,6 +25,7 @@ final class Part {
   private final AtomicInteger calls = new AtomicInteger();
   private volatile boolean isRollbackOnly;
   private volatile boolean hasRolledBackAroundCall;
+  private boolean isQuiet;
   private boolean hasThrown;
   private boolean hasReadWithoutLock;
   private boolean isJoined;
@@ -100,6 +101,20 @@ final class Part {
 
   void setRollbackOnly() {
     isRollbackOnly = true;
+  }
+
+  /** As Spring's own setRollbackOnly does, after which a method still returns its result. */
+  void rollBackQuietly() {
+    isRollbackOnly = true;
+    isQuiet = true;
+  }
+
+  boolean isQuiet() {
+    return isQuiet;
+  }
+
+  boolean hasDatabase() {
+    return ticket != null;
   }
 
   boolean isRollbackOnly() {

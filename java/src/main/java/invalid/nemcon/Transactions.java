@@ -1,5 +1,6 @@
 package invalid.nemcon;
 
+import java.lang.reflect.Method;
 import java.lang.reflect.Type;
 import java.net.URI;
 import java.util.HashMap;
@@ -10,18 +11,23 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ReflectionUtils;
 
 /**
  * The bean that begins transactions. Work runs in one transaction with the application's database
  * and all named services that it calls. It runs once, unless its options allow more attempts.
  * Within a transaction it becomes a part of that one, and its exception aborts the whole.
  *
- * <p>A method returns only after a commit. It throws the work's own exception if that has caused
- * the abort, and otherwise a {@link NemconException}.
+ * <p>A method returns after a commit, and after an abort only if the work has asked for that by
+ * Spring's {@code setRollbackOnly} or by the status of its response. It throws the work's own
+ * exception if that has caused the abort, and otherwise a {@link NemconException}.
  */
 public final class Transactions implements DisposableBean {
   /** Bounds what a run that makes fewer calls has to give back. */
   private static final int MOST_TICKETS_AHEAD = 16;
+
+  /** It gives a name to Spring's transaction around a lambda. */
+  private static final Method LAMBDA = ReflectionUtils.findMethod(Work.class, "run");
 
   /** One for each application of this process. */
   static final Set<Transactions> ALL = ConcurrentHashMap.newKeySet();
@@ -39,7 +45,8 @@ public final class Transactions implements DisposableBean {
   record Task(Object site, TransactOptions options, Type type, Work work) {}
 
   /** How a run has ended: nemcon's answer, and the work's result or exception. */
-  private record Ending(Map<String, Object> answer, Object result, Throwable thrown) {
+  private record Ending(
+      Map<String, Object> answer, Object result, Throwable thrown, boolean isQuiet) {
     boolean has(String name, Object value) {
       return value.equals(answer.get(name));
     }
@@ -62,15 +69,14 @@ public final class Transactions implements DisposableBean {
    * @param work runs at most as often as the options say
    */
   public void transact(TransactOptions options, Runnable work) {
-    runUnchecked(
-        new Task(
-            work.getClass(),
-            options,
-            void.class,
-            () -> {
-              work.run();
-              return null;
-            }));
+    runLambda(
+        work,
+        options,
+        void.class,
+        () -> {
+          work.run();
+          return null;
+        });
   }
 
   /**
@@ -83,7 +89,7 @@ public final class Transactions implements DisposableBean {
    * @return the result of the run that has committed
    */
   public <T> T transact(TransactOptions options, Class<T> type, Supplier<T> work) {
-    return type.cast(runUnchecked(new Task(work.getClass(), options, type, work::get)));
+    return type.cast(runLambda(work, options, type, work::get));
   }
 
   @Override
@@ -121,11 +127,16 @@ public final class Transactions implements DisposableBean {
     return resultOf(ending, task.type());
   }
 
+  Object withinSpring(Method method, Work work) throws Throwable {
+    return SpringTransaction.around(application, method, work);
+  }
+
   /** Throws a checked exception that the work has hidden as it is. */
   @SuppressWarnings("unchecked")
-  private <E extends Throwable> Object runUnchecked(Task task) throws E {
+  private <E extends Throwable> Object runLambda(
+      Object lambda, TransactOptions options, Type type, Work work) throws E {
     try {
-      return run(task);
+      return run(new Task(lambda.getClass(), options, type, () -> withinSpring(LAMBDA, work)));
     } catch (Throwable thrown) {
       throw (E) thrown;
     }
@@ -192,7 +203,7 @@ public final class Transactions implements DisposableBean {
       Scope.ownOrigin().onBegin().accept(id);
     }
     if (!opened.containsKey("run")) {
-      return new Ending(opened, null, null);
+      return new Ending(opened, null, null, false);
     }
     var part = new Part(application, (String) opened.get("ticket"), null, run);
     var end = new RunEnding(part, opened);
@@ -205,7 +216,9 @@ public final class Transactions implements DisposableBean {
       end.note("threw", error.getClass().getName());
     }
     expected.put(task.site(), run.targets().stream().limit(MOST_TICKETS_AHEAD).toList());
-    var ending = new Ending(end.answer(), result, thrown);
+    // Such a result tells of the abort itself.
+    var isQuiet = part.isQuiet() || Responses.statusOf(result) >= 400;
+    var ending = new Ending(end.answer(), result, thrown, isQuiet);
     Nemcon.outside(() -> part.effects().run(outcomeOf(ending)));
     return ending;
   }
@@ -255,7 +268,7 @@ public final class Transactions implements DisposableBean {
     if (ending.thrown() != null && ending.has("isOwn", true)) {
       throw ending.thrown();
     }
-    if (Responses.statusOf(ending.result()) >= 400 && ending.has("isOwn", true)) {
+    if (ending.isQuiet() && ending.has("isOwn", true)) {
       return ending.result();
     }
     throw new NemconException(
