@@ -16,7 +16,14 @@ type transport struct{ base http.RoundTripper }
 func (t transport) RoundTrip(call *http.Request) (*http.Response, error) {
 	current := scopeOf(call.Context())
 	if current == nil {
+		if !isSafe(call.Method) && currentSettings().participantAt(call.URL) != "" {
+			return refuseCall(call, failOpenParts(refusal("A call to a named service has neither a request's context nor "+
+				"that of nemcon.Outside, so it would commit alone. Send it by Do, with http.NewRequestWithContext.")))
+		}
 		return t.next().RoundTrip(call)
+	}
+	if err := current.checkIsNotLent(); err != nil {
+		return refuseCall(call, err)
 	}
 	call = call.Clone(call.Context())
 	call.Header.Set(contextHeader, current.context)

@@ -107,6 +107,9 @@ func (c *connection) route(ctx context.Context, given statement, sendPlainly fun
 // admitPlainly decides on a statement that runs in no part: its request has none, or it is for another database, or it
 // follows the response.
 func (c *connection) admitPlainly(ctx context.Context, current *scope, text string) error {
+	if err := current.checkIsNotLent(); err != nil {
+		return err
+	}
 	if current == nil || !current.limitsPlainStatements() {
 		return nil
 	}

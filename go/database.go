@@ -117,13 +117,17 @@ func discard(borrowed *sql.Conn) {
 	_ = borrowed.Raw(func(any) error { return driver.ErrBadConn })
 }
 
-// refuseUnknownContext also fails all open parts. The statement may belong to any of them, whose handler may ignore
-// the error, and commit the rest of its work.
 func refuseUnknownContext(ctx context.Context, statement string) error {
 	failure := refusal("A statement has neither a request's context nor that of nemcon.Outside, so it would run outside " +
 		"of any transaction. Pass the context, as by ExecContext, BeginTx or GORM's WithContext. A request has such a " +
 		"context only behind nemcon.Middleware.")
 	slog.ErrorContext(ctx, "nemcon: "+failure.Detail, "statement", statement)
+	return failOpenParts(failure)
+}
+
+// failOpenParts is for work without a context. It may belong to any open part, whose handler may ignore the error, and
+// commit the rest of its work.
+func failOpenParts(failure *Failure) error {
 	openParts.Range(func(open, _ any) bool {
 		open.(*part).fail(failure)
 		return true

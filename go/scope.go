@@ -1,6 +1,9 @@
 package nemcon
 
-import "context"
+import (
+	"context"
+	"sync"
+)
 
 // These values of the header Nemcon-Context name no request. The sidecar refuses a call with the second, and one
 // that may write with the third.
@@ -18,6 +21,7 @@ type scope struct {
 	cancel   context.CancelCauseFunc // It ends the context of the part's work.
 	readOnly *readOnlyCall           // It is nil unless the request is such a call.
 	origin   origin
+	begun    sync.Map // Its keys are the *part of each call of Transact that has got this scope, and whose work runs.
 }
 
 type scopeKey struct{}
@@ -54,3 +58,24 @@ func (s *scope) holder() *part {
 }
 
 func (s *scope) limitsPlainStatements() bool { return s.part != nil || s.readOnly != nil }
+
+// lendTo makes the scope refuse statements and calls while the work of own runs. It returns what ends that.
+func (s *scope) lendTo(own *part) (end func()) {
+	if s == nil {
+		return func() {}
+	}
+	s.begun.Store(own, nil)
+	return func() { s.begun.Delete(own) }
+}
+
+// checkIsNotLent also fails the transactions that the scope is lent to, whose work may ignore the error.
+func (s *scope) checkIsNotLent() (err error) {
+	if s == nil {
+		return nil
+	}
+	for own := range s.begun.Range {
+		err = own.(*part).fail(refusal("A statement or a call has the context that was given to nemcon.Transact, so it " +
+			"would commit alone. Use the context that the function gets, or that of nemcon.Outside."))
+	}
+	return err
+}

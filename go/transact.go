@@ -218,6 +218,7 @@ func (t *transaction) runOnce(ctx context.Context, r *run, work storedWork) (end
 	if !isUnstarted {
 		within, end := withPart(ctx, &scope{context: unproxied, part: own})
 		defer end()
+		defer scopeOf(ctx).lendTo(own)()
 		value, workErr = work(within)
 	}
 	if threw = typeOf(workErr); threw == "" {

@@ -32,11 +32,12 @@ var (
 
 // An account is the answer to POST /transact.
 type account struct {
-	Runs   int    `json:"runs"`
-	Hooks  string `json:"hooks"`
-	Ended  string `json:"ended"`
-	Detail string `json:"detail"`
-	Value  string `json:"value"`
+	Runs   int             `json:"runs"`
+	Hooks  string          `json:"hooks"`
+	Ended  string          `json:"ended"`
+	Detail string          `json:"detail"`
+	Value  string          `json:"value"`
+	given  context.Context // The one that Transact has got.
 }
 
 type accountKey struct{}
@@ -76,6 +77,13 @@ func runStep(tx *gorm.DB, response http.ResponseWriter, request *http.Request, s
 		return call(nemcon.Outside(request.Context()), http.MethodPost, strings.TrimPrefix(rest, "CALL "))
 	case "UNKNOWN":
 		return call(context.Background(), http.MethodPost, strings.TrimPrefix(rest, "CALL "))
+	case "GIVEN":
+		given := request.Context().Value(accountKey{}).(*account).given
+		return runStep(tx.WithContext(given), response, request.WithContext(given), rest)
+	case "GRPC":
+		response.Header().Set("Content-Type", "application/grpc")
+		response.WriteHeader(http.StatusOK)
+		response.Header().Set(http.TrailerPrefix+"Grpc-Status", rest)
 	case "STATUS":
 		status, _ := strconv.Atoi(rest)
 		response.WriteHeader(status)
@@ -179,6 +187,7 @@ func transactOn(db *gorm.DB, enlisted *sql.DB) http.HandlerFunc {
 			json.NewEncoder(response).Encode(own)
 		}()
 		ctx := context.WithValue(request.Context(), accountKey{}, own)
+		own.given = ctx
 		value, err := nemcon.TransactValue(ctx, database, func(ctx context.Context) (string, error) {
 			own.Runs++
 			response.Header().Set("Nemcon-Transaction", nemcon.TransactionID(ctx))

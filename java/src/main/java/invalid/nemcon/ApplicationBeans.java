@@ -45,6 +45,9 @@ final class ApplicationBeans implements BeanPostProcessor, SmartInitializingSing
       dataSource = new JoiningDataSource(target);
       return dataSource;
     }
+    if (bean instanceof DataSource other && !settings.independentDataSources().contains(name)) {
+      return OtherDataSources.watch(other, name);
+    }
     if (StoredSession.isRepository(bean)) {
       return StoredSession.watch(bean);
     }

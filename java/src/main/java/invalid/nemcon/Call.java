@@ -56,14 +56,10 @@ final class Call {
    * @param addresses the application's, and then the one that a load balancer has chosen
    */
   static Call begin(
-      Scope current, UnaryOperator<String> header, String method, List<URI> addresses) {
-    // A call with the context none is meant to commit alone.
-    var isOutside = Scope.OUTSIDE.context().equals(header.apply(Scope.CONTEXT_HEADER));
-    var scope = isOutside ? Scope.OUTSIDE : current;
+      Scope scope, UnaryOperator<String> header, String method, List<URI> addresses) {
     if (scope == null) {
       if (!SAFE_METHODS.contains(method) && Transactions.isNamed(addresses)) {
-        throw new NemconException(
-            "INVALID_REQUEST",
+        throw Part.refuseForAll(
             "This thread belongs to no request or transaction, so its call to a named service would"
                 + " commit alone. Call from the thread of @Atomic, or within Nemcon.outside.");
       }

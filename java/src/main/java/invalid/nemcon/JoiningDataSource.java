@@ -23,6 +23,9 @@ final class JoiningDataSource extends DelegatingDataSource {
       "This work follows a decision, and the routing data source or Hibernate no longer finds the"
           + " tenant of its commit. Add a TaskDecorator bean that carries the tenant, as for"
           + " @Async.";
+  private static final String ANOTHER_THREAD =
+      "A write of another thread would commit alone. Write in the transaction's own thread, or in"
+          + " Nemcon.outside if it may commit alone.";
 
   static {
     ReflectionUtils.makeAccessible(DETERMINE_TARGET);
@@ -125,7 +128,12 @@ final class JoiningDataSource extends DelegatingDataSource {
     return " ".repeat(stalePlans.get()) + sql;
   }
 
-  private static Connection watchedIfReadOnly(Connection connection) {
+  static Connection watchedIfReadOnly(Connection connection) {
+    var part = Scope.partOfAnotherThread();
+    if (part != null) {
+      return ReadingConnections.of(
+          connection, () -> part.isClosed() ? null : part.refuse(ANOTHER_THREAD));
+    }
     var scope = Scope.current();
     var call = scope == null ? null : scope.readOnlyCall();
     return call == null ? connection : call.watch(connection);

@@ -43,8 +43,7 @@ public final class NemconOkHttp implements Interceptor {
   public Response intercept(Chain chain) throws IOException {
     var request = chain.request();
     // Feign, or another client above this one, has seen the call.
-    if (request.header(Call.TICKET_HEADER) != null
-        || request.header(Scope.CONTEXT_HEADER) != null) {
+    if (Call.isSending()) {
       return chain.proceed(request);
     }
     try {

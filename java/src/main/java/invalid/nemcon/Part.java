@@ -5,6 +5,7 @@ import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.HashSet;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import javax.sql.DataSource;
@@ -14,6 +15,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 /** A request's work in the transaction, on one connection. Its first failure ends all of it. */
 final class Part {
   private static final int OUTCOME_TIMEOUT_SECONDS = 5;
+  private static final Set<Part> OPEN = ConcurrentHashMap.newKeySet();
 
   private final ApplicationBeans application;
   private final JoiningDataSource source;
@@ -37,7 +39,8 @@ final class Part {
   private boolean followsInsert;
 
   private boolean isPrepared;
-  private boolean isClosed;
+  private boolean isOpening;
+  private volatile boolean isClosed;
   private DataSource route;
   private Database database;
 
@@ -57,6 +60,21 @@ final class Part {
     this.sessions = sessions;
     source = application.dataSource();
     effects = new Effects(this, application);
+  }
+
+  /** For work of an unknown thread. It may belong to any open part, which may hide the error. */
+  static NemconException refuseForAll(String why) {
+    OPEN.forEach(part -> part.fail(Failure.of("INVALID_REQUEST", why)));
+    return new NemconException("INVALID_REQUEST", why);
+  }
+
+  boolean isClosed() {
+    return isClosed;
+  }
+
+  /** Whether it is taking its connection, which may come from a pool that is a bean too. */
+  boolean isOpening() {
+    return isOpening;
   }
 
   /** Returns null for a malformed ticket. */
@@ -226,6 +244,7 @@ final class Part {
    * such as the tenant.
    */
   void joinEarly() throws SQLException {
+    OPEN.add(this);
     if (ticket != null && (source == null || source.isPlainPool())) {
       join();
     }
@@ -304,6 +323,7 @@ final class Part {
   /** Rolls back whatever is not prepared. */
   void close() {
     isClosed = true;
+    OPEN.remove(this);
     if (database == null) {
       return;
     }
@@ -405,9 +425,13 @@ final class Part {
 
   private void open() throws SQLException {
     route = source.route();
-    var connection = source.openForPart();
-    database = databaseOn(connection);
-    database.join(ticket);
+    isOpening = true;
+    try {
+      database = databaseOn(source.openForPart());
+      database.join(ticket);
+    } finally {
+      isOpening = false;
+    }
     isJoined = true;
   }
 

@@ -1,5 +1,6 @@
 package invalid.nemcon;
 
+import java.lang.ref.WeakReference;
 import org.springframework.web.context.request.RequestContextHolder;
 import org.springframework.web.context.request.ServletRequestAttributes;
 
@@ -28,6 +29,9 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
           && Reflection.isPresent("org.springframework.web.context.request.RequestContextHolder");
   private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
+  /** The part within whose work a thread was started. */
+  private static final ThreadLocal<WeakReference<Part>> STARTER = new InheritableThreadLocal<>();
+
   Scope(String context, Part part) {
     this(context, part, null, Origin.NONE);
   }
@@ -50,6 +54,17 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
     return scope == null ? null : scope.part;
   }
 
+  /**
+   * Returns the open part that this thread may be working for without having joined it, or null. A
+   * pool's thread may be working for others by now, so a guess only refuses, and never joins.
+   */
+  static Part partOfAnotherThread() {
+    var scope = current();
+    var starter = STARTER.get();
+    var part = scope != null ? scope.part : starter == null ? null : starter.get();
+    return CURRENT.get() == null && part != null && !part.isClosed() ? part : null;
+  }
+
   /** Another thread of a request must not touch its response. */
   static Origin ownOrigin() {
     var scope = CURRENT.get();
@@ -59,10 +74,13 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
   <T, E extends Throwable> T call(ScopedValue.CallableOp<T, E> work) throws E {
     var outer = CURRENT.get();
     var outerId = part == null ? null : LogContext.setTransaction(part.transaction());
+    var outerStarter = STARTER.get();
     CURRENT.set(this);
+    STARTER.set(part == null ? null : new WeakReference<>(part));
     try {
       return work.call();
     } finally {
+      STARTER.set(outerStarter);
       if (part != null) {
         LogContext.setTransaction(outerId);
       }
@@ -71,6 +89,23 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
       } else {
         CURRENT.set(outer);
       }
+    }
+  }
+
+  /**
+   * For a transaction that begins here. The threads that get the request's attributes, as those of
+   * a circuit breaker do, then find this scope.
+   */
+  <T, E extends Throwable> T callForRequest(ScopedValue.CallableOp<T, E> work) throws E {
+    var outer = CURRENT.get();
+    if (!HAS_SERVLETS || outer == null || outer != Inherited.scope()) {
+      return call(work);
+    }
+    Inherited.set(this);
+    try {
+      return call(work);
+    } finally {
+      Inherited.set(outer);
     }
   }
 
@@ -83,6 +118,12 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
 
   /** This class is loaded only if the application has servlets. */
   private static final class Inherited {
+    static void set(Scope scope) {
+      if (RequestContextHolder.getRequestAttributes() instanceof ServletRequestAttributes own) {
+        own.getRequest().setAttribute(REQUEST_ATTRIBUTE, scope);
+      }
+    }
+
     static Scope scope() {
       if (!(RequestContextHolder.getRequestAttributes()
           instanceof ServletRequestAttributes inherited)) {

@@ -10,12 +10,14 @@ import org.springframework.core.env.Environment;
  * The properties that begin with {@code nemcon}.
  *
  * @param dataSource the name of the bean that joins
+ * @param independentDataSources the names of the beans whose writes may commit alone
  * @param guard whether a write that may lose an update is a conflict
  * @param oneSnapshot whether a request above read committed may read its snapshot after an INSERT
  * @param participant that of the application's database, or empty
  */
 record Settings(
     String dataSource,
+    List<String> independentDataSources,
     boolean guard,
     boolean oneSnapshot,
     String participant,
@@ -26,6 +28,7 @@ record Settings(
     var urls = list(binder, "url").stream().map(Settings::checkedUrl).toList();
     return new Settings(
         binder.bind("nemcon.data-source", String.class).orElse("dataSource"),
+        list(binder, "independent-data-sources"),
         binder.bind("nemcon.guard", Boolean.class).orElse(true),
         binder.bind("nemcon.one-snapshot", Boolean.class).orElse(false),
         text(binder, "participant"),

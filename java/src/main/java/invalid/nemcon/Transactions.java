@@ -210,7 +210,7 @@ public final class Transactions implements DisposableBean {
     Object result = null;
     Throwable thrown = null;
     try {
-      result = new Scope(Scope.UNPROXIED, part).call(() -> work(task, part, end));
+      result = new Scope(Scope.UNPROXIED, part).callForRequest(() -> work(task, part, end));
     } catch (Throwable error) {
       thrown = error;
       end.note("threw", error.getClass().getName());
