@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -75,6 +74,8 @@ func Transact(ctx context.Context, db *sql.DB, work func(ctx context.Context) er
 }
 
 // TransactValue is [Transact] for work with a result. Under a key the result is stored as JSON, and a repeat returns it.
+// The transaction aborts if that would be another value. A number of the type any comes back as a float64, or as an
+// int64 if it has too many digits.
 func TransactValue[T any](ctx context.Context, db *sql.DB, work func(ctx context.Context) (T, error),
 	options ...TransactOption) (T, error) {
 	var result, nothing T
@@ -83,8 +84,7 @@ func TransactValue[T any](ctx context.Context, db *sql.DB, work func(ctx context
 		if result, err = work(ctx); err != nil || !t.hasKey {
 			return "", err
 		}
-		text, err := json.Marshal(result)
-		return string(text), err
+		return storedForm(result)
 	})
 	switch {
 	case err != nil:
@@ -92,8 +92,8 @@ func TransactValue[T any](ctx context.Context, db *sql.DB, work func(ctx context
 	case earlier == "":
 		return result, nil
 	}
-	var stored T
-	if err := json.Unmarshal([]byte(earlier), &stored); err != nil {
+	stored, err := resultIn[T](earlier)
+	if err != nil {
 		return nothing, &Failure{Reason: "KEY_REUSED", cause: err,
 			Detail: "A transaction with this key has committed a result of another type. Give each kind of work its own keys."}
 	}

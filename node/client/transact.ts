@@ -1,15 +1,10 @@
 /** Runs a function in a transaction, and again from its start if the transaction aborted for a temporary reason. */
 
 import { isError } from "../../runtime/base/errors/index.ts";
-import {
-  announced,
-  ATTEMPTS_OPTION,
-  parseJsonForProgram,
-  type RerunRules,
-  type TransactRun,
-} from "../../runtime/base/values/index.ts";
+import { announced, ATTEMPTS_OPTION, type RerunRules, type TransactRun } from "../../runtime/base/values/index.ts";
 import { afterAbort, NO_RUNS, unknown } from "../../runtime/api/index.ts";
 import { AlreadyCommitted, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
+import { resultIn } from "./stored-result.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The outcome of `transact`. If committed, it includes the value that the function returned. */
@@ -61,7 +56,7 @@ function withoutQueryError(thrown: unknown): unknown {
 /** If the key was used before, the function counts as if it had returned what its first run returned. */
 export function returnedBefore(outcome: Committed): Committed & { readonly value: never } {
   const { returned } = outcome;
-  return { ...outcome, value: (returned === undefined ? undefined : parseJsonForProgram(returned)) as never };
+  return { ...outcome, value: (returned === undefined ? undefined : resultIn(returned)) as never };
 }
 
 /** What an attempt takes over from earlier attempts. */

@@ -28,6 +28,7 @@ import { checkOptionsOf, type Branch, type CallOptions, type CommitOptions, type
 import { AlreadyCommitted, outcomeOf, TransactionAborted, type Committed, type Outcome } from "./outcome.ts";
 import type { ResultReader } from "./results.ts";
 import { inSpan } from "./spans.ts";
+import { storedForm } from "./stored-result.ts";
 import { TicketCalls, type CallingTransaction, type TicketContext } from "./ticket-calls.ts";
 import type { Time } from "./time.ts";
 import { toBranchOperation } from "./values.ts";
@@ -353,7 +354,7 @@ export class ClientTransaction {
   private async toStore(value: unknown): Promise<string> {
     if (!this.context.isKeyed || value === undefined) return "";
     try {
-      const text = jsonOf(value, "a transaction with a key");
+      const text = storedForm(value, jsonOf(value, "a transaction with a key"));
       if (text.length <= limits.keyValueLength) return text;
       throw new NemconError(
         "MESSAGE_TOO_LARGE",

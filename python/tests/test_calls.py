@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
+from http import HTTPStatus
 from http.client import HTTPConnection
 from typing import Any
 from urllib.error import HTTPError
@@ -298,6 +299,13 @@ def test_a_request_whose_status_would_be_in_its_body_is_refused(gateway: Gateway
 def test_work_that_returns_a_response_is_judged_by_it(gateway: Gateway, status: int, rows: list[str]) -> None:
     response = gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/a") and flask.Response(status=status))
     assert (response.status_code, sold()) == (status, rows)
+
+
+@pytest.mark.parametrize("result", [{"counts": {7: 1}}, {"counts": HTTPStatus.OK}, {"counts": {1}}])
+def test_a_result_that_a_repeat_would_not_get_commits_nothing(gateway: Gateway, result: object) -> None:
+    with pytest.raises(nemcon.NemconError, match=r"another result\['counts'\]"):
+        gateway.service.transact(lambda _: gateway.run(sell("a")) or result, key=str(uuid.uuid4()))
+    assert sold() == []
 
 
 @each_client

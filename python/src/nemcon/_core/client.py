@@ -43,7 +43,7 @@ from .messages import message_operation
 from .proof import OF_BODY, drop_proofs, proof_of, unproven
 from .runs import FailedRuns
 from .statuses import ACCEPT_HEADER, accepted_statuses, counted_status
-from .values import from_json, to_json
+from .values import check_stored, from_json, to_json
 from .warnings import warn
 
 # How long an abort may take, also after the deadline.
@@ -497,6 +497,8 @@ def _run_once[T](transaction: Transaction, work: Callable[[Transaction], T], is_
         with client_attempt(transaction.id):
             value = finished(work(transaction))
         transaction._check()
+        if is_keyed:
+            check_stored(value)
         transaction._api.left_s()
         try:
             answer = transaction._commit({"value": value} if is_keyed else {})

@@ -172,7 +172,7 @@ class _Run:
         if answer.status in UNREPLAYED_STATUSES and not scope.join.has_sent and not self.is_last_round:
             return {"version": 1, "kind": "refused"}
         origin = {"key": self.exchange.key, "request": self.exchange.request}
-        head = {"version": 1, "origin": origin, "request": self._fingerprint, "status": answer.status}
+        head = {"version": 1, "origin": origin, "request": self._fingerprint, "status": int(answer.status)}
         headers = [[name, value] for name, value in answer.headers if name.lower() not in UNSTORED_HEADERS]
         body = base64.b64encode(zlib.compress(answer.body)).decode()
         whole = {**head, "kind": "response", "headers": headers, "body": body}

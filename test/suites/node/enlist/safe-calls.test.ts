@@ -271,6 +271,16 @@ describe.skipIf(isMissing("postgres"))("safe calls", () => {
     expect(await items()).toBe("stock");
   });
 
+  test("a repeat gets the types of the first result, and a result that would lose them commits nothing", async () => {
+    const { enlisted, asCaller, items } = open();
+    const { service, put } = enlisted(asCaller);
+    const order = (key: string, result: unknown) => service.transact(() => put(key).then(() => result), { key });
+    const invoice = { id: 7n, due: new Date(0) };
+    for (const result of [invoice, null]) expect(await order("invoice", result)).toMatchObject({ value: invoice });
+    await expect(order("page", { page: new URL("http://shop/") })).rejects.toThrow("another result.page");
+    expect(await items()).toBe("invoice");
+  });
+
   test("a key that can't keep its promise is refused before the work runs", async () => {
     const { enlisted, asCaller, client } = open();
     const { service } = enlisted(asCaller);

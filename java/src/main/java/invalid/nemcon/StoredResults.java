@@ -2,6 +2,7 @@ package invalid.nemcon;
 
 import java.lang.reflect.Type;
 import java.util.List;
+import java.util.Map;
 import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.util.ClassUtils;
 
@@ -12,18 +13,32 @@ record StoredResults(ListableBeanFactory beans) {
       List.of(
           "tools.jackson.databind.json.JsonMapper", "com.fasterxml.jackson.databind.ObjectMapper");
 
-  String write(Object result) {
+  /** Reads the result back, since a repeat has to get what the first call got. */
+  String write(Object result, Type type) {
+    var first = Responses.toStore(result);
+    String json;
+    String field;
     try {
-      return (String) Reflection.callByName(mapper(), "writeValueAsString", result);
+      json = jsonOf(first);
+      var repeat = valueOf(json, Responses.storedTypeOf(type));
+      field = isSentAsJson(first, repeat) ? null : Differences.of(first, repeat);
     } catch (ReflectiveOperationException error) {
       throw new NemconException(
           "INVALID_REQUEST",
-          "The result of work under a key is stored by Jackson, which can't write a "
+          "The result of work under a key is stored by Jackson, which can't write and read a "
               + result.getClass().getName()
               + ". Return a record, and no entity or message of protobuf.",
           false,
           error.getCause());
     }
+    if (field != null) {
+      throw new NemconException(
+          "INVALID_REQUEST",
+          "The result of work under a key is stored by Jackson, and a repeat would get another "
+              + field
+              + ". Return a record, and declare its type.");
+    }
+    return json;
   }
 
   Object read(String json, Type type) {
@@ -31,9 +46,7 @@ record StoredResults(ListableBeanFactory beans) {
       return null;
     }
     try {
-      var mapper = mapper();
-      var reading = mapper.getClass().getMethod("constructType", Type.class).invoke(mapper, type);
-      return Reflection.callByName(mapper, "readValue", json, reading);
+      return Responses.fromStored(valueOf(json, Responses.storedTypeOf(type)));
     } catch (ReflectiveOperationException error) {
       throw new NemconException(
           "KEY_REUSED",
@@ -43,6 +56,24 @@ record StoredResults(ListableBeanFactory beans) {
           false,
           error);
     }
+  }
+
+  /** The body of a response without a declared type comes back as a map, which does as well. */
+  private boolean isSentAsJson(Object first, Object repeat) throws ReflectiveOperationException {
+    return first instanceof Responses.Stored<?> one
+        && repeat instanceof Responses.Stored<?> other
+        && (other.body() instanceof Map || other.body() instanceof List)
+        && jsonOf(one.body()).equals(jsonOf(other.body()));
+  }
+
+  private String jsonOf(Object value) throws ReflectiveOperationException {
+    return (String) Reflection.callByName(mapper(), "writeValueAsString", value);
+  }
+
+  private Object valueOf(String json, Type type) throws ReflectiveOperationException {
+    var mapper = mapper();
+    var reading = mapper.getClass().getMethod("constructType", Type.class).invoke(mapper, type);
+    return Reflection.callByName(mapper, "readValue", json, reading);
   }
 
   private Object mapper() {

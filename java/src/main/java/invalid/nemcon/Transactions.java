@@ -229,13 +229,13 @@ public final class Transactions implements DisposableBean {
       part.joinEarly();
       end.note("isUnstarted", null);
       var result = OpenEntityManagers.renewedFor(task.work());
-      if (task.options().key() != null && result != null) {
-        end.note("value", application.results().write(result));
-      }
+      var status = Responses.statusOf(result);
       if (part.isRollbackOnly()) {
         end.note("threw", "setRollbackOnly");
+      } else if (task.options().key() != null && result != null && status < 500) {
+        end.note("value", application.results().write(result, task.type()));
       }
-      end.prepare(Responses.statusOf(result));
+      end.prepare(status);
       return result;
     } finally {
       Nemcon.outside(part::close);
