@@ -13,7 +13,7 @@ const packages = join(import.meta.dirname, "../node/enlist/packages");
 const installers: Readonly<Record<string, () => Promise<unknown>>> = {
   go: () => runIn(packages, ["go", "build", ...GO_PACKAGES], { ...QUICK_GO, GOGC: "400" }),
   java: async () => {
-    for (const stack of ["", "boot-3", "boot-4", "grpc", "too-old"]) await javaLibraries(stack);
+    for (const stack of ["", "boot-3", "boot-4", "boot-advice", "grpc", "too-old"]) await javaLibraries(stack);
   },
   node: nodeModules,
   python: pythonOrms,

@@ -108,7 +108,8 @@ public class OverGrpc implements BindableService {
         return "done";
       }
       case "TRANSACT" -> {
-        var options = TransactOptions.DEFAULTS.withAttempts(1000).withTimeout(Duration.ofMinutes(3));
+        var options =
+            TransactOptions.DEFAULTS.withAttempts(1000).withTimeout(Duration.ofMinutes(3));
         return ending(() -> Nemcon.transact(options, () -> run(rest)));
       }
       case "TRY" -> {

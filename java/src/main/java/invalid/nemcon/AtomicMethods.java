@@ -32,9 +32,9 @@ import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.util.ReflectionUtils;
 
 /**
- * Runs the methods that have {@link Atomic} as transactions. One begins where {@code @Transactional}
- * would begin: within security and retries. A second advice stands directly around the method, so
- * that no aspect can hide its exception.
+ * Runs the methods that have {@link Atomic} as transactions. One begins where
+ * {@code @Transactional} would begin: within security and retries. A second advice stands directly
+ * around the method, so that no aspect can hide its exception.
  */
 final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor {
   @Serial private static final long serialVersionUID = 1;

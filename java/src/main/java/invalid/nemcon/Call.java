@@ -55,8 +55,7 @@ final class Call {
    * @param header returns a header that the application has given it, or null
    * @param addresses the application's, and then the one that a load balancer has chosen
    */
-  static Call begin(
-      Scope scope, UnaryOperator<String> header, String method, List<URI> addresses) {
+  static Call begin(Scope scope, UnaryOperator<String> header, String method, List<URI> addresses) {
     if (scope == null) {
       if (!SAFE_METHODS.contains(method) && Transactions.isNamed(addresses)) {
         throw Part.refuseForAll(

@@ -100,8 +100,8 @@ public final class Nemcon {
 
   /**
    * Runs work whose calls and new connections commit alone, whatever the decision is. A job that
-   * calls services needs this. A local transaction that your code has opened stays in the
-   * request's transaction.
+   * calls services needs this. A local transaction that your code has opened stays in the request's
+   * transaction.
    *
    * <pre>{@code
    * Nemcon.outside(() -> stock.post().uri("/recount").retrieve().toBodilessEntity());
@@ -110,11 +110,10 @@ public final class Nemcon {
    * @param work runs at once, in this thread
    */
   public static void outside(Runnable work) {
-    outside(
-        () -> {
-          work.run();
-          return null;
-        });
+    outside(() -> {
+      work.run();
+      return null;
+    });
   }
 
   /**

@@ -27,7 +27,11 @@ public final class NemconOkHttp implements Interceptor {
     return given instanceof OkHttpClient client
             && client.getClass() == OkHttpClient.class
             && client.interceptors().stream().noneMatch(NemconOkHttp.class::isInstance)
-        ? client.newBuilder().addInterceptor(new NemconOkHttp()).addNetworkInterceptor(NemconOkHttp::withoutRedirect).build()
+        ? client
+            .newBuilder()
+            .addInterceptor(new NemconOkHttp())
+            .addNetworkInterceptor(NemconOkHttp::withoutRedirect)
+            .build()
         : given;
   }
 

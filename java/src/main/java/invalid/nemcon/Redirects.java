@@ -27,7 +27,9 @@ final class Redirects {
       return withTwins(blocking, bean, Redirects::factoryOf);
     }
     var reactive = typeOf(bean, PACKAGE + "reactive.ClientHttpConnectorBuilder");
-    return reactive == null ? bean : withTwins(reactive, bean, (usual, twin) -> Reactive.connectorOf(usual, twin));
+    return reactive == null
+        ? bean
+        : withTwins(reactive, bean, (usual, twin) -> Reactive.connectorOf(usual, twin));
   }
 
   private static Class<?> typeOf(Object bean, String name) {
@@ -60,7 +62,8 @@ final class Redirects {
       var settings = given != null ? given : type.getMethod("defaults").invoke(null);
       var redirects = type.getMethod("redirects").getReturnType();
       var none = redirects.getField("DONT_FOLLOW").get(null);
-      return build.invoke(builder, type.getMethod("withRedirects", redirects).invoke(settings, none));
+      return build.invoke(
+          builder, type.getMethod("withRedirects", redirects).invoke(settings, none));
     } catch (ReflectiveOperationException error) {
       throw new IllegalStateException("nemcon can't turn this client's redirects off.", error);
     }
@@ -76,10 +79,9 @@ final class Redirects {
   private static final class Reactive {
     static ClientHttpConnector connectorOf(Object usual, Supplier<Object> twin) {
       return (method, address, write) ->
-          Mono.deferContextual(
-              context ->
-                  ((ClientHttpConnector) (context.hasKey(Call.class) ? twin.get() : usual))
-                      .connect(method, address, write));
+          Mono.deferContextual(context ->
+              ((ClientHttpConnector) (context.hasKey(Call.class) ? twin.get() : usual))
+                  .connect(method, address, write));
     }
   }
 }

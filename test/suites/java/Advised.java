@@ -1,0 +1,242 @@
+package advised;
+
+import com.zaxxer.hikari.HikariDataSource;
+import invalid.nemcon.*;
+import jakarta.persistence.*;
+import java.net.URI;
+import java.util.*;
+import java.util.concurrent.*;
+import javax.sql.DataSource;
+import org.aspectj.lang.ProceedingJoinPoint;
+import org.aspectj.lang.annotation.*;
+import org.springframework.beans.factory.annotation.*;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.cloud.openfeign.*;
+import org.springframework.context.ApplicationEventPublisher;
+import org.springframework.context.annotation.Bean;
+import org.springframework.http.ResponseEntity;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.retry.annotation.*;
+import org.springframework.security.access.prepost.PreAuthorize;
+import org.springframework.security.authentication.TestingAuthenticationToken;
+import org.springframework.security.config.annotation.method.configuration.EnableMethodSecurity;
+import org.springframework.security.core.context.SecurityContextHolder;
+import org.springframework.stereotype.*;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.event.TransactionalEventListener;
+import org.springframework.transaction.interceptor.TransactionAspectSupport;
+import org.springframework.web.bind.annotation.*;
+import org.springframework.web.client.RestClient;
+import org.springframework.web.reactive.function.client.WebClient;
+
+/** The shop of advised.test.ts. Its arguments are properties, and it prints its port. */
+@SpringBootApplication
+@EnableFeignClients
+@EnableMethodSecurity
+@EnableRetry
+public class Advised {
+  @Entity(name = "account")
+  @Table(name = "account")
+  public static class Account {
+    @Id int id;
+    int balance;
+  }
+
+  record Placed() {}
+
+  record Receipt(long id) {}
+
+  /** Jackson sees none of its fields. */
+  static class Secret {
+    private long id;
+
+    public String getKind() {
+      return "receipt";
+    }
+  }
+
+  @FeignClient(name = "stock", url = "${stock}", fallbackFactory = Unavailable.class)
+  interface Stock {
+    @PostMapping("/{path}")
+    void reserve(@PathVariable String path);
+  }
+
+  @Component
+  static class Unavailable implements FallbackFactory<Stock> {
+    @Override
+    public Stock create(Throwable cause) {
+      return _ -> {};
+    }
+  }
+
+  @Aspect
+  @Component
+  static class Forgiving {
+    @Around("execution(* *..Orders.forgiven(..))")
+    Object forgive(ProceedingJoinPoint call) {
+      try {
+        return call.proceed();
+      } catch (Throwable thrown) {
+        return "forgiven";
+      }
+    }
+  }
+
+  @Bean(defaultCandidate = false)
+  static HikariDataSource archive(@Value("${spring.datasource.url}") String url) {
+    var pool = new HikariDataSource();
+    pool.setJdbcUrl(url);
+    pool.setMaximumPoolSize(1);
+    return pool;
+  }
+
+  @Component
+  static class Steps {
+    final Set<String> failed = ConcurrentHashMap.newKeySet();
+    @Autowired JdbcTemplate jdbc;
+    @Autowired Stock feign;
+    @Autowired RestClient.Builder rest;
+    @Autowired WebClient.Builder web;
+    @Autowired ApplicationEventPublisher events;
+    @PersistenceContext EntityManager entities;
+
+    @Autowired
+    @Qualifier("archive")
+    HikariDataSource archive;
+
+    @Value("${stock}")
+    String stock;
+
+    @TransactionalEventListener
+    void mail(Placed order) {
+      Nemcon.outside(() -> save(jdbc.getDataSource(), "mail"));
+    }
+
+    static void save(DataSource source, String name) {
+      new JdbcTemplate(source).update("INSERT INTO item VALUES (?)", name);
+    }
+
+    Object run(String steps) {
+      Object result = "done";
+      for (var step : steps.split(",")) {
+        result = take(step.split(" ")[0], step.replaceFirst("^\\S+ ?", ""));
+      }
+      return result;
+    }
+
+    Object take(String word, String rest) {
+      switch (word) {
+        case "save" -> save(jdbc.getDataSource(), rest);
+        case "archive" -> save(archive, rest);
+        case "read-archive" -> new JdbcTemplate(archive).queryForList("SELECT * FROM account");
+        case "pay" -> entities.find(Account.class, 1).balance -= 10;
+        case "publish" -> events.publishEvent(new Placed());
+        case "feign" -> feign.reserve(rest);
+        case "web" ->
+            web.build().post().uri(stock + "/" + rest).retrieve().toBodilessEntity().block();
+        case "call" -> post(rest).retrieve().toBodilessEntity();
+        case "forward" -> post(rest).header("Nemcon-Context", "none").retrieve().toBodilessEntity();
+        case "outside" -> Nemcon.outside(() -> run(rest));
+        case "thread" ->
+            CompletableFuture.runAsync(() -> run(rest), Thread::startVirtualThread).join();
+        case "roll-back" -> TransactionAspectSupport.currentTransactionStatus().setRollbackOnly();
+        case "fail" -> {
+          if (rest.isEmpty() || failed.add(rest)) {
+            throw new IllegalStateException("Declined.");
+          }
+        }
+        case "try" -> {
+          try {
+            run(rest);
+          } catch (RuntimeException ignored) {
+            return "ignored";
+          }
+        }
+        case "secret" -> {
+          var secret = new Secret();
+          secret.id = 7;
+          return secret;
+        }
+        default -> throw new AssertionError(word);
+      }
+      return "done";
+    }
+
+    RestClient.RequestBodySpec post(String path) {
+      return rest.build().post().uri(stock + "/" + path);
+    }
+  }
+
+  @RestController
+  static class Orders {
+    @Autowired Steps steps;
+
+    @Transactional
+    @PostMapping("/local")
+    Object local(@RequestBody String asked) {
+      return steps.run(asked);
+    }
+
+    @Atomic(timeoutMs = 200_000)
+    @PostMapping("/atomic")
+    Object atomic(@RequestBody String asked) {
+      return steps.run(asked);
+    }
+
+    @Atomic(timeoutMs = 200_000)
+    @Transactional
+    @PostMapping("/both")
+    Object both(@RequestBody String asked) {
+      return steps.run(asked);
+    }
+
+    @Retryable(backoff = @Backoff(1))
+    @Atomic(timeoutMs = 200_000)
+    @PostMapping("/retried")
+    Object retried(@RequestBody String asked) {
+      return steps.run(asked);
+    }
+
+    @Atomic(timeoutMs = 200_000)
+    @PostMapping("/forgiven")
+    Object forgiven(@RequestBody String asked) {
+      return steps.run(asked);
+    }
+
+    @PreAuthorize("authentication.name == 'ann'")
+    @Atomic(key = "#key", timeoutMs = 200_000)
+    @PostMapping("/keyed/{key}/{status}")
+    ResponseEntity<Receipt> keyed(
+        @PathVariable String key, @PathVariable int status, @RequestBody String asked) {
+      steps.run(asked);
+      var receipt = new Receipt(System.nanoTime());
+      return ResponseEntity.status(status).location(URI.create("/" + key)).body(receipt);
+    }
+
+    @Atomic(key = "'secret'", timeoutMs = 200_000)
+    @PostMapping("/secret")
+    Secret secret(@RequestBody String asked) {
+      return (Secret) steps.run(asked);
+    }
+  }
+
+  @RestControllerAdvice
+  static class Errors {
+    @ModelAttribute
+    void signIn(@RequestHeader String user) {
+      SecurityContextHolder.getContext()
+          .setAuthentication(new TestingAuthenticationToken(user, "", "ROLE_USER"));
+    }
+
+    @ExceptionHandler
+    ResponseEntity<String> answer(Exception error) {
+      return ResponseEntity.internalServerError().body(error.toString());
+    }
+  }
+
+  public static void main(String[] properties) {
+    var application = SpringApplication.run(Advised.class, properties);
+    System.out.println(application.getEnvironment().getProperty("local.server.port"));
+  }
+}
