@@ -297,14 +297,21 @@ def test_a_request_whose_status_would_be_in_its_body_is_refused(gateway: Gateway
 
 @pytest.mark.parametrize(("status", "rows"), [(201, ["a"]), (402, []), (503, [])])
 def test_work_that_returns_a_response_is_judged_by_it(gateway: Gateway, status: int, rows: list[str]) -> None:
-    response = gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/a") and flask.Response(status=status))
-    assert (response.status_code, sold()) == (status, rows)
+    def work() -> flask.Response:
+        by_requests(f"{gateway.stock}/a")
+        return flask.Response(status=status)
+
+    assert (gateway.service.atomic(work).status_code, sold()) == (status, rows)
 
 
 @pytest.mark.parametrize("result", [{"counts": {7: 1}}, {"counts": HTTPStatus.OK}, {"counts": {1}}])
 def test_a_result_that_a_repeat_would_not_get_commits_nothing(gateway: Gateway, result: object) -> None:
+    def work(_: object) -> object:
+        gateway.run(sell("a"))
+        return result
+
     with pytest.raises(nemcon.NemconError, match=r"another result\['counts'\]"):
-        gateway.service.transact(lambda _: gateway.run(sell("a")) or result, key=str(uuid.uuid4()))
+        gateway.service.transact(work, key=str(uuid.uuid4()))
     assert sold() == []
 
 

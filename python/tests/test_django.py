@@ -3,22 +3,19 @@
 import asyncio
 import threading
 from collections.abc import AsyncIterator
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from typing import Any
 from urllib.error import HTTPError
-from urllib.parse import urlencode
 from urllib.request import Request
 
 import pytest
-from conftest import started
 from django import db, http, urls
 from django.core.asgi import get_asgi_application
 from django.core.signals import request_finished
 from django.core.wsgi import get_wsgi_application
 from django.db import models, transaction
 from django.test import RequestFactory, override_settings
-from django.utils.encoding import iri_to_uri
-from stacks import Django, Regret, admin, alias, sell, serve_asgi, serve_wsgi, sold, urlopen, urlpatterns
+from stacks import Django, Regret, alias, serve_asgi, serve_wsgi, sold, urlopen, urlpatterns
 
 import nemcon
 import nemcon.django

@@ -128,7 +128,7 @@ def test_the_callers_own_part_and_its_calls_see_each_other(sync_api: Alchemy) ->
     def find_sale() -> int:
         return 200 if sync_api.auto(SALES) else 404
 
-    caller = Caller(sync_api, sync_api.service.transact)
+    caller = Caller(sync_api, partial(sync_api.service.transact, attempts=2))
     assert (caller.run(read_within_session), caller.runs, sold()) == (["a"], 2, ["a"])
     caller.run(lambda: [sync_api.auto(sell("a")), caller.call(find_sale)])
     assert (caller.runs, sold()) == (2, ["a"])

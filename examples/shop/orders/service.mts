@@ -56,7 +56,7 @@ function place({ customer, item, quantity }: Order, key: string) {
     {
       attempts: 10,
       // The same order again changes nothing, and gets the first answer.
-      ...{ key },
+      key,
     },
   );
 }

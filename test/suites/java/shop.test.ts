@@ -278,9 +278,10 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
     test("setRollbackOnly undoes a call, and keeps the response", () =>
       expectState("/orders/refused?then=answer", 200, "|"));
 
-    test.for(["job", "none"])("the call %s is meant to commit alone, and does", (way) =>
-      expectState(`/orders/${way}?then=refuse`, 200, "reserved|"),
-    );
+    test("a call in outside commits alone, and one with a forwarded context does not", async () => {
+      await expectState("/orders/none?then=refuse", 200, "|");
+      await expectState("/orders/job?then=refuse", 200, "reserved|");
+    });
 
     test("a listener's call is made after a commit, and never after an abort", async () => {
       await expectState("/orders/listener?then=refuse", 200, "|");

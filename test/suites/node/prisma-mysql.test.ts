@@ -148,7 +148,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
       const holder = await client.begin();
       await holder.on(name).invite((ticket) => service.join(ticket, () => take(prisma)));
       let runs = 0;
-      const outcome = service.transact(() => ((runs += 1), work()));
+      const outcome = service.transact(() => ((runs += 1), work()), { attempts: 2 });
       await waiting();
       await holder.commit();
       return [(await outcome).kind, runs, await free()];

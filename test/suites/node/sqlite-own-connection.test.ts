@@ -156,7 +156,7 @@ describe.each(Object.entries(orms))("%s", (_name, make) => {
     const user = async (add: () => Promise<unknown>) => {
       for (let count = 0; count < 8; count += 1) await delay(3).then(add);
     };
-    const atomic = () => service.atomic(() => transaction(addCount));
+    const atomic = () => service.atomic(() => transaction(addCount), { attempts: Infinity });
     await Promise.all([plain, plain, atomic, atomic].map(user));
     expect(items()).toBe(Array.from({ length: 32 }, (_, at) => at).join());
   });

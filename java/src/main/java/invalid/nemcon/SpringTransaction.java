@@ -46,7 +46,7 @@ final class SpringTransaction extends TransactionAspectSupport {
       var manager = needsOne ? application.transactionManager() : null;
       return manager == null
           ? watch(part, work)
-          : new SpringTransaction(manager).run(method, () -> watch(part, work));
+          : new SpringTransaction(manager).run(method, () -> unlessFailed(part, watch(part, work)));
     } catch (Throwable thrown) {
       part.setRollbackOnly();
       throw thrown;
@@ -80,6 +80,14 @@ final class SpringTransaction extends TransactionAspectSupport {
     } finally {
       OPEN.remove();
     }
+  }
+
+  /** The local commit of a failed part would throw, which its caller took for the work's error. */
+  private static Object unlessFailed(Part part, Object result) {
+    if (part.failure() != null) {
+      currentTransactionStatus().setRollbackOnly();
+    }
+    return result;
   }
 
   private static Object watch(Part part, Transactions.Work work) throws Throwable {
