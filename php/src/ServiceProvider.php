@@ -15,6 +15,8 @@ use Illuminate\Mail\Events\MessageSending;
 use Illuminate\Session\Middleware\StartSession;
 use Illuminate\Support\Defer\DeferredCallbackCollection;
 use Illuminate\Support\ServiceProvider as BaseServiceProvider;
+use Nemcon\Laravel\Internal\Caches\CacheChanges;
+use Nemcon\Laravel\Internal\Caches\HeldLock;
 use Nemcon\Laravel\Internal\Current;
 use Nemcon\Laravel\Internal\HeldCallbacks;
 use Nemcon\Laravel\Internal\HeldMail;
@@ -64,6 +66,8 @@ final class ServiceProvider extends BaseServiceProvider
                 $manager->extend($driver, fn ($config, $name) => $this->watch(app('db.factory')->make($config, $name)));
             }
         }
+        CacheChanges::listen($this->app['events']);
+        HeldLock::install();
         $this->app['events']->listen(WritingKey::class, DebouncedJob::noteReplaced(...));
         // A listener with a wildcard follows the application's own ones, which may change the response.
         $this->app['events']->listen(RequestHandled::class . '*', fn ($_, $events) => Middleware::finish(...$events));

@@ -16,6 +16,7 @@ use LogicException;
 final class Hooks
 {
     private const MEMBERS = [
+        Illuminate\Cache\Lock::class => ['$name', '$seconds', '$owner', 'getCurrentOwner'],
         Illuminate\Cache\RateLimiter::class => ['$cache', '$limiters', 'hit', 'clear'],
         Illuminate\Container\Container::class => ['$instances'],
         Illuminate\Database\Connection::class => ['$reconnector', 'beforeExecuting', 'setTransactionManager'],

@@ -6,6 +6,7 @@ namespace Nemcon\Laravel\Internal;
 
 use Closure;
 use Illuminate\Cache\RateLimiter;
+use Nemcon\Laravel\Internal\Caches\CacheChanges;
 use Nemcon\Laravel\Nemcon;
 
 /**
@@ -43,11 +44,16 @@ final class RecountingRateLimiter extends RateLimiter
         return $this->keepAfterAbort(fn () => parent::clear($key));
     }
 
+    public function tooManyAttempts($key, $maxAttempts)
+    {
+        return CacheChanges::ignoring(fn () => parent::tooManyAttempts($key, $maxAttempts));
+    }
+
     private function keepAfterAbort(Closure $count): mixed
     {
         $part = Current::$part;
         if ($this->isCounting || !$part?->includes($this->cache)) {
-            return $count();
+            return CacheChanges::ignoring($count);
         }
         $repeat = fn () => $part->writeAgain($count);
         // Only the first request of a chain learns of a rerun. Any other counts each of its runs.
@@ -56,7 +62,7 @@ final class RecountingRateLimiter extends RateLimiter
         }
         $this->isCounting = true;
         try {
-            return $count();
+            return CacheChanges::ignoring($count);
         } finally {
             $this->isCounting = false;
         }

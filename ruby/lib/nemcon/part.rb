@@ -68,6 +68,9 @@ module Nemcon
       @effects.start(transaction, Nemcon.context)
     end
 
+    # It is nil after the response, when a change of the cache no longer precedes the decision.
+    def cache_changes = (@cache_changes ||= CacheChanges.new(self) unless @ended_at)
+
     def expired? = @ended_at && Time.now - @ended_at > LATE_WORK_WINDOW_S
 
     def pool_of_this_thread = (@db.pool if Thread.current == @thread && !@ended_at)

@@ -7,6 +7,7 @@ require "rack"
 require "rack/session/abstract/id"
 require "rails"
 
+require_relative "cache_changes"
 require_relative "calls"
 require_relative "connection"
 require_relative "connection_settings"
@@ -45,6 +46,8 @@ module Nemcon
     config.app_middleware.unshift FinalResponse
     config.after_initialize do |app|
       raise "nemcon-rails needs the isolation_level :thread." if app.config.active_support.isolation_level == :fiber
+
+      Rails.cache.singleton_class.prepend(CacheChanges::Store)
     end
 
     at_exit { Effects.await_all }

@@ -99,6 +99,28 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       expect(await outcomeOf([], { after })).toMatchObject({ after: status, items });
     });
 
+    const CACHE = "app('cache')->store('array')";
+    const outside = (code: string) => String.raw`\Nemcon\Laravel\Nemcon::outside(fn () => ${code})`;
+
+    test.for([
+      [`forget('k'); ${outside(`${CACHE}->put('k', 1)`)}`, [], null],
+      ["remember('k', 60, fn () => 2)", ["RAISE"], null],
+      [`forget('k'); ${CACHE}->put('k', 2)`, [], 2],
+    ] as const)("the cache follows the decision after %s", async ([change, ending, cached]) => {
+      const after = `EVAL return [${CACHE}->pull('k')]`;
+      expect(await outcomeOf([`EVAL ${CACHE}->${change}`, ...ending], { after })).toMatchObject({ after: [cached] });
+    });
+
+    test.for([[[]], [["RAISE"]]] as const)(
+      "only its work can take a released lock until the decision %j",
+      async ([ending]) => {
+        const take = `${CACHE}->lock('seat', 60)->get(fn () => true)`;
+        const steps = [`EVAL $GLOBALS['taken'] = [${take}, ${take}, ${outside(take)}]`, ...ending];
+        const after = `EVAL return [...$GLOBALS['taken'], ${take}]`;
+        expect(await outcomeOf(steps, { after })).toMatchObject({ after: [true, true, false, true] });
+      },
+    );
+
     test("a job runs only after a commit, and the queue is the real one afterwards", async () => {
       const job = String.raw`EVAL dispatch(new \Shop\StepJob("INSERT INTO item VALUES ('job')"))`;
       expect(await outcomeOf([job, "RAISE"])).toMatchObject({ ended: "own error", items: "" });

@@ -103,6 +103,24 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
       expect(await outcomeOf(["EVAL Item.count"], options)).toMatchObject({ value: 1 });
     });
 
+    test.for([
+      ['delete("k"); Nemcon.outside { Rails.cache.write("k", 1) }', [], null],
+      ['delete_multi(["k"]); Nemcon.outside { Rails.cache.write("k", 1) }', [], null],
+      ['delete_matched(/k/); Nemcon.outside { Rails.cache.write("k", 1) }', [], null],
+      ['fetch("k", force: true) { 2 }', ["RAISE"], null],
+      ['write_multi({ "k" => 2 })', ["RAISE"], null],
+      ['delete("k"); Rails.cache.write("k", 2)', [], 2],
+    ] as const)("the cache follows the decision after %s", async ([change, ending, cached]) => {
+      const after = 'EVAL [Rails.cache.read("k"), Rails.cache.delete("k")].first(1)';
+      expect(await outcomeOf([`EVAL Rails.cache.${change}`, ...ending], { after })).toMatchObject({ after: [cached] });
+    });
+
+    test("a lock in the cache is not deleted a second time", async () => {
+      const lock = 'Rails.cache.write("l", 1, unless_exist: true)';
+      const steps = [`EVAL ${lock}; Rails.cache.delete("l"); Nemcon.outside { ${lock} }`];
+      expect(await outcomeOf(steps, { after: 'EVAL Rails.cache.delete("l")' })).toMatchObject({ after: true });
+    });
+
     test("a result under a key is the same in a repeat", async () => {
       const order = () => outcomeOf(["EVAL { id: [1, :a] }"], { key: "hash", returnsLast: true });
       expect([await order(), await order()]).toMatchObject([1, 0].map((runs) => ({ runs, value: { id: [1, "a"] } })));

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.context.i18n.LocaleContextHolder;
@@ -25,11 +26,13 @@ final class Effects {
   private final ApplicationBeans application;
   private final Map<ThreadLocal<Object>, Object> beforeRequest;
   private final List<Runnable> works = new ArrayList<>();
+  private final Caches.Changes cacheChanges;
   private Sidecar.Outcome outcome;
 
   Effects(Part part, ApplicationBeans application) {
     this.part = part;
     this.application = application;
+    cacheChanges = new Caches.Changes(part);
     beforeRequest = application.threadLocals().values();
   }
 
@@ -38,13 +41,7 @@ final class Effects {
    * user, tenant and context for logs.
    */
   void add(HeldSynchronizations held) {
-    if (!application.settings().server().isKnown()) {
-      part.fail(
-          Failure.of(
-              "INVALID_REQUEST",
-              "A transaction's listener or synchronization has to wait for the decision, which"
-                  + " needs the address of nemcon. Set NEMCON_URL or nemcon.url."));
-    }
+    requireServer("A transaction's listener or synchronization");
     var source = application.dataSource();
     var route = part.route();
     var tenants = application.tenants();
@@ -60,6 +57,27 @@ final class Effects {
       work = decorator.decorate(work);
     }
     works.add(work);
+  }
+
+  /** For the starter's own work, which needs nothing of the request's thread. */
+  void addOwn(Consumer<Sidecar.Outcome> work) {
+    requireServer("A change of a cache");
+    works.add(() -> work.accept(outcome));
+  }
+
+  Caches.Changes cacheChanges() {
+    return cacheChanges;
+  }
+
+  private void requireServer(String what) {
+    if (!application.settings().server().isKnown()) {
+      part.fail(
+          Failure.of(
+              "INVALID_REQUEST",
+              what
+                  + " has to wait for the decision, which needs the address of nemcon. Set"
+                  + " NEMCON_URL or nemcon.url."));
+    }
   }
 
   boolean isEmpty() {

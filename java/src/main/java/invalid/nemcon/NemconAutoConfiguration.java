@@ -38,6 +38,11 @@ public final class NemconAutoConfiguration {
   }
 
   @Bean
+  static Caches nemconCaches() {
+    return new Caches();
+  }
+
+  @Bean
   LateWork nemconLateWork() {
     return new LateWork();
   }
