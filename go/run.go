@@ -26,6 +26,7 @@ type runBegin struct {
 	LeftMs      int64      `json:"leftMs"`
 	Key         string     `json:"key,omitzero"`
 	KeyAt       string     `json:"keyAt,omitzero"`
+	Fingerprint string     `json:"fingerprint,omitzero"`
 	Protocol    string     `json:"protocol,omitzero"`
 	Attempts    int        `json:"attempts,omitzero"`
 	Calls       []target   `json:"calls,omitzero"`

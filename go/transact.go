@@ -38,6 +38,12 @@ func WithKey(key string) TransactOption {
 	return func(t *transaction) { t.begin.Key, t.hasKey = key, true }
 }
 
+// WithFingerprint describes the request that the key stands for, such as its body. A repeat with another fingerprint
+// fails with the reason KEY_REUSED.
+func WithFingerprint(fingerprint string) TransactOption {
+	return func(t *transaction) { t.begin.Fingerprint = fingerprint }
+}
+
 // WithKeyAt names the participant that stores the key. A transaction without a database needs it.
 func WithKeyAt(participant string) TransactOption {
 	return func(t *transaction) { t.begin.KeyAt = participant }

@@ -47,6 +47,7 @@ import type { KeyedSubmission } from "../transactions/keys/keyed.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 import { LONGEST_TIMER_MS } from "../../runtime/base/timers/index.ts";
+import { withFingerprint } from "../transactions/keys/fingerprints.ts";
 
 export interface LocalOptions {
   readonly scheduler: Pick<Scheduler, "after">;
@@ -161,6 +162,7 @@ export class LocalTransactions implements TransactionService {
       key,
       keyAt = "",
       defaultKeyAt = "",
+      fingerprint = "",
       tickets: invited,
       lookUp,
       spare,
@@ -171,7 +173,7 @@ export class LocalTransactions implements TransactionService {
     const sender = this.senderOf(caller);
     const home = keyAt === "" && defaultKeyAt !== "" ? { keyAt: defaultKeyAt, isDefaultHome: true } : { keyAt };
     checkKeyHome(key, home.keyAt);
-    const ownKey = key === "" ? null : keyOf({ caller: sender.identity }, key);
+    const ownKey = withFingerprint(key === "" ? null : keyOf({ caller: sender.identity }, key), fingerprint);
     if (ownKey !== null && home.keyAt === "")
       throw new NemconError(
         "INVALID_REQUEST",

@@ -20,6 +20,7 @@ import type { Clock, Envelope, Scheduler } from "../../runtime/engine/index.ts";
 import { NemconError, sqlDetailsIn } from "../../runtime/base/errors/index.ts";
 import { hasHeading, withCaller, withHeading, type TransactionKey } from "../../runtime/base/values/index.ts";
 import { Shares } from "../admission/shares.ts";
+import { payloadAtHome } from "./keys/fingerprints.ts";
 
 const CLOSING = withHeading({ kind: "closing" });
 
@@ -121,12 +122,6 @@ const MOST_WAITING = 64;
 const BEATS_PER_IDLE_TIME = 4;
 
 const NO_PAYLOAD = new Uint8Array(0);
-/** In place of a request's hash at a key's home: a key with a payload is stored even if its branch changes nothing. */
-export const AT_HOME = Uint8Array.of(1);
-
-export function isAtHome(payload: Uint8Array): boolean {
-  return Buffer.compare(payload, AT_HOME) === 0;
-}
 
 export class OpenTransactions {
   private readonly open = new Map<TransactionId, OpenTransaction>();
@@ -295,14 +290,14 @@ export class OpenTransactions {
 
   /**
    * Puts the caller in front of work, and at its home the idempotency key until the branch has done some: from then on it
-   * has the key. An interactive transaction has no request that could be compared.
+   * has the key.
    */
   withHeadings(open: OpenTransaction, participant: NodeId, work: Uint8Array, caller = open.caller): Uint8Array {
     const { key, keyAt, branches } = open;
     if (hasHeading(work)) return work;
     if (key === null || keyAt !== participant || branches.get(participant)?.hasWorked === true)
       return withCaller(caller, work);
-    return withCaller(caller, withHeading({ kind: "key", ...key, payload: AT_HOME }, work));
+    return withCaller(caller, withHeading({ kind: "key", ...key, payload: payloadAtHome(key) }, work));
   }
 
   /** Handles a participant's answer to work. */

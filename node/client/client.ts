@@ -210,7 +210,7 @@ export class ConnectedClient {
     const run = async (earlier: Earlier) => {
       const { transaction, began, before } = await this.beginWithin(deadline, options, deadline, earlier);
       // A service's work must not run beside the run that holds its key.
-      if (before?.kind === "aborted" && reruns !== undefined)
+      if (before?.kind === "aborted" && (reruns !== undefined || before.reason === "KEY_REUSED"))
         return { outcome: before, began, wasLost: false, isUnstarted: true };
       const { used } = transaction;
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
@@ -428,6 +428,7 @@ export class ConnectedClient {
       ...(defaultKeyAt !== undefined && { defaultKeyAt }),
       tickets: invited,
       ...(shared.length > 0 && { shared }),
+      ...(options.fingerprint !== undefined && { fingerprint: options.fingerprint }),
       ...(lookUp && { lookUp }),
       ...(origin && { origin }),
       client: "",

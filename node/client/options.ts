@@ -58,6 +58,8 @@ export interface BeginOptions extends CallOptions {
   readonly key?: string;
   /** The participant that holds the key, which a key needs. For an enlisted service's `transact`, the default is its own. */
   readonly keyAt?: string;
+  /** Describes the request that the key stands for, such as its body. A repeat with another one aborts with KEY_REUSED. */
+  readonly fingerprint?: string;
   /** Default: the coordinator's. */
   readonly protocol?: string;
   /** The participant whose `last` statement also begins the commit, if the protocol allows it. */
@@ -97,7 +99,9 @@ export function withOptions(request: SubmitOptions, options: Partial<SubmitOptio
 }
 
 /** A key that is undefined, as that of an event without an id, must not count as no key. @throws NemconError INVALID_REQUEST */
-export function checkKey(options: Pick<BeginOptions, "key" | "keyAt">): void {
+export function checkKey(options: Pick<BeginOptions, "key" | "keyAt" | "fingerprint">): void {
+  if (Object.hasOwn(options, "fingerprint") && typeof options.fingerprint !== "string")
+    throw new NemconError("INVALID_REQUEST", "The option fingerprint must be a text, such as JSON.stringify(order).");
   if (Object.hasOwn(options, "key") && options.key === undefined)
     throw new NemconError(
       "INVALID_REQUEST",
@@ -130,9 +134,16 @@ export const checkOptionsOf = {
     answerWhen: true,
   }),
   branch: optionNames<SubmitOptions["branches"][number]>("A branch", { participant: true, operations: true }),
-  begin: optionNames<BeginOptions>("begin", { ...ofTransaction, initiator: true, tickets: true, shared: true }),
+  begin: optionNames<BeginOptions>("begin", {
+    ...ofTransaction,
+    fingerprint: true,
+    initiator: true,
+    tickets: true,
+    shared: true,
+  }),
   transact: optionNames<TransactOptions>("transact", {
     ...ofTransaction,
+    fingerprint: true,
     initiator: true,
     tickets: true,
     shared: true,

@@ -35,6 +35,7 @@ final class Nemcon
      * @param bool $database false if the work only calls other services
      * @param int $attempts how often the work may run, as after a conflict. More than once promises that it can be
      *     repeated
+     * @param ?string $fingerprint describes the request that the key stands for. A repeat with another one fails
      * @return T only after a commit
      * @throws Failure if anything but the work's own exception has kept it from committing
      */
@@ -46,8 +47,9 @@ final class Nemcon
         ?string $protocol = null,
         bool $database = true,
         int $attempts = 1,
+        ?string $fingerprint = null,
     ): mixed {
-        $fields = ['key' => $key, 'keyAt' => $keyAt, 'protocol' => $protocol];
+        $fields = ['key' => $key, 'keyAt' => $keyAt, 'fingerprint' => $fingerprint, 'protocol' => $protocol];
         $fields['attempts'] = $attempts === 1 ? null : $attempts;
         return (new Transaction($work(...), $fields, Server::now() + $timeout))->perform($database);
     }
@@ -76,7 +78,7 @@ final class Nemcon
      * Runs the work once the transaction has committed, unless the local transaction around this call has rolled back.
      * Without a ticket it runs at once, so prefer DB::afterCommit, which then waits for a local transaction.
      *
-     *     Nemcon::afterCommit(fn () => Cache::forget('prices'));
+     *     Nemcon::afterCommit(fn () => Redis::publish('orders', $id));
      */
     public static function afterCommit(callable $work): void
     {

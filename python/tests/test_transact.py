@@ -29,6 +29,15 @@ def test_a_key_gives_the_first_value_and_has_one_effect() -> None:
     assert values == [[*sold(), 2**70]] * 5
 
 
+def test_a_key_that_comes_again_with_another_fingerprint_runs_nothing(sync_api: Alchemy) -> None:
+    key, service = str(uuid.uuid4()), sync_api.service
+    assert service.transact(lambda _: 1, key=key, fingerprint="one lamp") == 1
+    for begin in (service.transact, transact):
+        with pytest.raises(nemcon.NemconError, match="KEY_REUSED"):
+            begin(lambda _: pytest.fail("It has run."), key=key, fingerprint="two lamps")
+        assert begin(lambda _: 2, key=key, fingerprint="one lamp") == 1
+
+
 def test_a_repeat_with_less_time_than_the_first_request_is_told_that_it_runs() -> None:
     key = str(uuid.uuid4())
 

@@ -11,6 +11,7 @@ module Nemcon
     #   Nemcon.transact(key: "order #{id}") { Order.create!(id: id).reserve!.id }
     # @param key [String, nil] makes the block take effect once. Its value then has to be plain data, and returns as
     #   from JSON
+    # @param fingerprint [String, nil] describes the request that the key stands for. A repeat with another one fails
     # @param key_at [String, nil] the participant that stores the key, if that is not the application's own
     # @param attempts [Integer] how often the block may run, as after a conflict. More than once promises that it can be
     #   repeated
@@ -19,8 +20,10 @@ module Nemcon
     # @param database [Boolean] false if the block only calls other services
     # @raise [Failure] if anything but the block's own exception has kept it from committing
     # @return [Object] the block's value, and only after a commit. After ActiveRecord::Rollback it is nil
-    def transact(key: nil, key_at: nil, attempts: 1, timeout: 10, protocol: nil, database: true, &work)
-      fields = { key: key&.to_s, keyAt: key_at&.to_s, attempts: (attempts unless attempts == 1), protocol: protocol&.to_s }
+    def transact(key: nil, fingerprint: nil, key_at: nil, attempts: 1, timeout: 10, protocol: nil, database: true,
+                 &work)
+      fields = { key: key, fingerprint: fingerprint, keyAt: key_at, protocol: protocol }.transform_values { _1&.to_s }
+      fields[:attempts] = attempts unless attempts == 1
       Transaction.new(fields, timeout: timeout, database: database, &work).perform
     end
 
@@ -42,7 +45,7 @@ module Nemcon
     # Without a ticket the block runs at once.
     #
     # @example
-    #   Nemcon.after_commit { Rails.cache.delete("prices") }
+    #   Nemcon.after_commit { redis.publish("orders", id) }
     # @return [void]
     def after_commit(&work)
       part = Request.part

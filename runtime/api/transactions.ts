@@ -65,6 +65,8 @@ export interface BeginRequest {
   readonly key: string;
   /** The participant that holds the key, and alone is asked for it. A key needs it. */
   readonly keyAt?: string;
+  /** Describes the request that the key stands for, so that another one gets KEY_REUSED; empty: none. */
+  readonly fingerprint?: string;
   /** Only asks `keyAt` for the key, and begins nothing. */
   readonly lookUp?: boolean;
   readonly origin?: RequestOrigin | null;

@@ -179,6 +179,13 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     });
   });
 
+  test("a key that comes again with another fingerprint is refused, and runs nothing", async () => {
+    const order = (fingerprint: string) => outcomeOf([add("a")], { key: "order 3", fingerprint });
+    expect(await order("one lamp")).toMatchObject({ ended: "committed", items: "orders.a" });
+    expect(await order("two lamps")).toMatchObject({ ended: "KEY_REUSED", runs: 0, items: "" });
+    expect(await order("one lamp")).toMatchObject({ ended: "committed", runs: 0, items: "" });
+  });
+
   test("work needs no database of its own, and then has to say where its key is", async () => {
     const [steps, options] = [
       [call("stock", add("b")), call("billing", add("c"))],

@@ -18,6 +18,7 @@ import { limits, packWork, withHeading, type TransactionKey } from "../../../run
 import type { AppliedAnswers } from "../applied-answers.ts";
 import type { Sender } from "../calls.ts";
 import type { InteractiveTransactions } from "../interactive.ts";
+import { differ } from "./fingerprints.ts";
 import { notKnown, type KeyedSubmits, type MissingAnswer, type UsedKey } from "./keyed.ts";
 import type { ExecutedWork, OpenTransaction, OpenTransactions } from "../open-transactions.ts";
 
@@ -90,7 +91,7 @@ export class InteractiveKeys {
   async lookUp(key: TransactionKey, home: NodeId, caller: Waiting): Promise<KeyOutcome | null> {
     const asking = this.options.keyed.ask(key, [home], Math.min(caller.leftMs, ASKING_MS));
     const { used, unused, missing } = await this.unlessStopped(key, asking);
-    if (used !== null) return this.committedWith(used, caller);
+    if (used !== null) return this.outcomeOfUse(key, used, caller);
     if (missing !== null) throw unanswered(key, missing);
     const detail = `${home} can't tell whether the key "${key.key}" was used.`;
     return unused.length > 0 ? null : abortedBy("", { reason: "KEY_EXPIRED", detail, participant: home });
@@ -107,7 +108,7 @@ export class InteractiveKeys {
     if (taken.kind !== "aborted") return null;
     const withinMs = Math.min(caller.leftMs, ASKING_MS);
     const { used, missing } = await this.unlessStopped(key, this.options.keyed.ask(key, [home], withinMs));
-    if (used !== null) return this.committedWith(used, caller);
+    if (used !== null) return this.outcomeOfUse(key, used, caller);
     if (missing !== null) {
       // A question waits for the key's holder, so silence until the caller's time is over shows no outage.
       const isCutOff = missing.isSilent && withinMs < ASKING_MS && taken.reason !== "PARTICIPANT_UNREACHABLE";
@@ -165,7 +166,7 @@ export class InteractiveKeys {
     if (place === null || reason === "CONFLICT") return null;
     try {
       const used = await this.recallAfterAbort(place, caller);
-      return used && (await this.committedWith(used, caller));
+      return used && (await this.outcomeOfUse(place.key, used, caller));
     } catch (thrown) {
       if (!NemconError.is(thrown)) throw thrown;
       return abortedBy(place.transaction, { reason: "KEY_IN_PROGRESS", detail: thrown.message, participant: null });
@@ -244,7 +245,12 @@ export class InteractiveKeys {
   }
 
   /** One participant knows the earlier transaction, and others may not have committed it yet. */
-  private committedWith({ transaction, results, value }: UsedKey, caller: Waiting): Promise<KeyOutcome> {
+  private outcomeOfUse(key: TransactionKey, used: UsedKey, caller: Waiting): Promise<KeyOutcome> {
+    const { transaction, results, value } = used;
+    if (differ(key.fingerprint, used.fingerprint)) {
+      const detail = `${transaction} has used the key "${key.key}" with another fingerprint. Give each request its own key.`;
+      return Promise.resolve(abortedBy("", { reason: "KEY_REUSED", detail, participant: null }));
+    }
     const committed = { outcome: "committed", results, heuristic: false } as const;
     return new Promise((resolve) =>
       this.options.applied.passAgain(transaction, committed, undefined, caller.leftMs / 2, (answer) =>

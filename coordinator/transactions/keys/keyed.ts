@@ -33,7 +33,7 @@ import { UNAPPLIED } from "../applied-answers.ts";
 import type { OnOutcome } from "../enlistment.ts";
 import type { InteractiveTransactions } from "../interactive.ts";
 import type { SubmitCall } from "../calls.ts";
-import { isAtHome } from "../open-transactions.ts";
+import { storedAtHome } from "./fingerprints.ts";
 import { doubledMs } from "../../../runtime/base/timers/index.ts";
 
 export interface KeyedCall extends SubmitCall {
@@ -47,7 +47,7 @@ export interface KeyedSubmission {
 }
 
 /** What a transaction has left under its key. */
-export interface UsedKey {
+export interface UsedKey extends Pick<TransactionKey, "fingerprint"> {
   readonly transaction: TransactionId;
   /** What a client's function returned, as JSON; empty: nothing. */
   readonly value: string;
@@ -439,8 +439,9 @@ function usedKeyIn(participant: NodeId, packed: Uint8Array, counts: PayloadFilte
   const [transaction, request, own, value] = row;
   if (typeof transaction !== "string" || !(request instanceof Uint8Array) || !(own instanceof Uint8Array)) return null;
   if (!counts(request)) return "unused";
-  const results = new Map(isAtHome(request) ? [] : [[participant, own]]);
-  return { transaction, value: typeof value === "string" ? value : "", results };
+  const atHome = storedAtHome(request);
+  const results = new Map(atHome === null ? [[participant, own]] : []);
+  return { transaction, value: typeof value === "string" ? value : "", results, ...atHome };
 }
 
 function together([first, ...others]: readonly UsedKey[]): UsedKey | null {

@@ -11,7 +11,7 @@ import { responseBehind } from "./returned-response.ts";
 import { transact } from "./transact.ts";
 
 /** A transaction that has begun can't honour these, and the work must mean the same in both cases. */
-const OF_OWN_TRANSACTION = ["key", "keyAt", "initiator"] as const;
+const OF_OWN_TRANSACTION = ["key", "keyAt", "fingerprint", "initiator"] as const;
 export type AtomicOptions = Omit<TransactOptions, (typeof OF_OWN_TRANSACTION)[number]>;
 
 /** `nemcon/orm` loads nothing of the client, and `instanceof` takes this for the client's class of the same name. */

@@ -8,6 +8,7 @@ import type { RunningScope } from "../scope/scope.ts";
 const NAMES = [
   "key",
   "keyAt",
+  "fingerprint",
   "timeoutMs",
   "signal",
   "protocol",

@@ -316,6 +316,7 @@ const begin = fields({
   initiator: text.optional().describe("The participant whose last operation begins the commit; default: none."),
   key: idempotencyKey,
   keyAt,
+  fingerprint: anyText.optional().describe("Describes the key's request, so that another one gets KEY_REUSED."),
   tickets: z
     .array(text, expected("a list of participants"))
     .optional()
@@ -332,12 +333,14 @@ const begin = fields({
     initiator = "",
     key,
     keyAt: home,
+    fingerprint,
     tickets,
     shared,
     since,
   }) => ({
     ...(shared !== undefined && { shared }),
     ...(since !== undefined && { since }),
+    ...(fingerprint !== undefined && { fingerprint }),
     ...(tickets !== undefined && { tickets }),
     ...(key !== undefined && { key }),
     ...(home !== undefined && { keyAt: home }),

@@ -63,6 +63,7 @@ const runBegin = fields({
   leftMs,
   key: anyText.min(1, "the idempotency key is empty: give the transaction one, or leave it out").default(""),
   keyAt: optional.describe("The participant that stores the key; default: the package's own."),
+  fingerprint: anyText.optional().describe("Describes the key's request, so that another one gets KEY_REUSED."),
   protocol: optional,
   attempts,
   calls: listOf(fields(target)).describe("The calls that the work is expected to make. Each gets a ticket."),

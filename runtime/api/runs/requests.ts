@@ -34,6 +34,7 @@ export interface RunBegin {
   readonly key: string;
   /** Empty: `participant`. */
   readonly keyAt: string;
+  readonly fingerprint?: string | undefined;
   readonly protocol: string;
   /** How often the work may run. */
   readonly attempts: number;

@@ -48,6 +48,7 @@ export class Runs {
       origin: request.origin ?? null,
       key,
       keyAt: request.keyAt || (key === "" ? "" : participant),
+      fingerprint: request.fingerprint ?? "",
       tickets: [...own, ...calls.map((call) => call.participant)],
     });
     const { transaction, began } = begun;

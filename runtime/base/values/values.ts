@@ -165,6 +165,8 @@ export interface TransactionKey {
   /** The identity of the caller: nobody reads the answers of another one. */
   readonly caller: string;
   readonly key: string;
+  /** The hash of what an interactive transaction's caller has said of its request. */
+  readonly fingerprint?: Uint8Array;
 }
 
 /** What a branch is asked for besides its operations. */

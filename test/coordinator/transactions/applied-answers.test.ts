@@ -3,7 +3,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { UNAPPLIED } from "../../../coordinator/transactions/applied-answers.ts";
 import type { SubmitCall } from "../../../coordinator/transactions/calls.ts";
-import { AT_HOME } from "../../../coordinator/transactions/open-transactions.ts";
+import { AT_HOME } from "../../../coordinator/transactions/keys/fingerprints.ts";
 import type { Answer } from "../../../protocols/index.ts";
 import { WITH_ACCEPTORS, type ClusterOptions } from "../stage/cluster.ts";
 import { Stage } from "../stage/stage.ts";

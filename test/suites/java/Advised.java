@@ -12,6 +12,9 @@ import org.aspectj.lang.annotation.*;
 import org.springframework.beans.factory.annotation.*;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+import org.springframework.cache.CacheManager;
+import org.springframework.cache.annotation.*;
+import org.springframework.cache.concurrent.ConcurrentMapCacheManager;
 import org.springframework.cloud.openfeign.*;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
@@ -35,6 +38,7 @@ import org.springframework.web.reactive.function.client.WebClient;
 @EnableFeignClients
 @EnableMethodSecurity
 @EnableRetry
+@EnableCaching
 public class Advised {
   @Entity(name = "account")
   @Table(name = "account")
@@ -91,8 +95,36 @@ public class Advised {
     return pool;
   }
 
+  @Bean
+  static ConcurrentMapCacheManager caches() {
+    return new ConcurrentMapCacheManager();
+  }
+
+  @Component
+  static class Counts {
+    @Autowired JdbcTemplate jdbc;
+
+    @Cacheable("counts")
+    public long of(String name) {
+      return jdbc.queryForObject("SELECT count(*) FROM item", long.class);
+    }
+
+    @Cacheable(cacheNames = "counts", sync = true)
+    public long synced(String name) {
+      return of(name);
+    }
+
+    @CacheEvict("counts")
+    public void evict(String name) {}
+
+    @CacheEvict(cacheNames = "counts", allEntries = true)
+    public void clear() {}
+  }
+
   @Component
   static class Steps {
+    @Autowired Counts counts;
+    @Autowired CacheManager caches;
     final Set<String> failed = ConcurrentHashMap.newKeySet();
     @Autowired JdbcTemplate jdbc;
     @Autowired Stock feign;
@@ -130,6 +162,13 @@ public class Advised {
         case "save" -> save(jdbc.getDataSource(), rest);
         case "archive" -> save(archive, rest);
         case "read-archive" -> new JdbcTemplate(archive).queryForList("SELECT * FROM account");
+        case "count" -> counts.of(rest);
+        case "count-synced" -> counts.synced(rest);
+        case "evict" -> counts.evict(rest);
+        case "clear" -> counts.clear();
+        case "cached" -> {
+          return String.valueOf(caches.getCache("counts").get(rest, Long.class));
+        }
         case "pay" -> entities.find(Account.class, 1).balance -= 10;
         case "publish" -> events.publishEvent(new Placed());
         case "feign" -> feign.reserve(rest);
@@ -212,6 +251,12 @@ public class Advised {
       steps.run(asked);
       var receipt = new Receipt(System.nanoTime());
       return ResponseEntity.status(status).location(URI.create("/" + key)).body(receipt);
+    }
+
+    @Atomic(key = "#key", timeoutMs = 200_000)
+    @PostMapping("/keyed-too/{key}")
+    void keyedToo(@PathVariable String key, @RequestBody String asked) {
+      steps.run(asked);
     }
 
     @Atomic(key = "'secret'", timeoutMs = 200_000)

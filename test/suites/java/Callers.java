@@ -33,6 +33,7 @@ public class Callers {
       List<String> steps,
       String key,
       String keyAt,
+      String fingerprint,
       String value,
       Long timeoutMs,
       Integer attempts,
@@ -81,7 +82,8 @@ public class Callers {
               Duration.ofMillis(asked.timeoutMs()),
               "",
               asked.hasDatabase(),
-              Objects.requireNonNullElse(asked.attempts(), TransactOptions.DEFAULTS.attempts()));
+              Objects.requireNonNullElse(asked.attempts(), TransactOptions.DEFAULTS.attempts()),
+              Objects.toString(asked.fingerprint(), ""));
       var own = new Account();
       return noting(
           own,

@@ -131,6 +131,22 @@ describe.skipIf(isMissing("postgres"))("@Atomic", () => {
     expect([await shop().post("atomic", `save order,${client} 307`), shop().strangers]).toMatchObject([refused, []]);
   });
 
+  test.for([
+    ["a", "save order,evict a,outside count a", "null"],
+    ["b", "save order,clear,outside count b", "null"],
+    ["c", "save order,count c,fail", "null"],
+    ["d", "save order,count-synced d,fail", "null"],
+    ["e", "save order,evict e,count e", "1"],
+  ] as const)("the cached key %s follows the decision: %s", async ([key, steps, cached]) => {
+    await shop().post("atomic", steps);
+    expect((await shop().post("local", `cached ${key}`)).body).toBe(cached);
+  });
+
+  test("two methods can't share a key", async () => {
+    await shop().post("keyed/both/201", "save order");
+    expect(await shop().post("keyed-too/both", "save other")).toMatchObject({ body: saying("KEY_REUSED"), left: "" });
+  });
+
   test("a call without a ticket still follows one", async () => {
     await shop().post("local", "call 307");
     expect(shop().strangers.splice(0)).toEqual(["POST"]);

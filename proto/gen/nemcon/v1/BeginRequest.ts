@@ -19,6 +19,7 @@ export interface BeginRequest {
   'shared'?: (string)[];
   'lookUp'?: (boolean);
   'origin'?: (_nemcon_v1_RequestOrigin | null);
+  'fingerprint'?: (string);
 }
 
 export interface BeginRequest__Output {
@@ -36,4 +37,5 @@ export interface BeginRequest__Output {
   'shared': (string)[];
   'lookUp': (boolean);
   'origin': (_nemcon_v1_RequestOrigin__Output | null);
+  'fingerprint': (string);
 }

@@ -38,6 +38,7 @@ class BlockingService:
         work: Callable[[Transaction], T] = NOT_GIVEN,
         *,
         key: str | None = NOT_GIVEN,
+        fingerprint: str | None = None,
         attempts: int = 1,
         timeout_s: float = 30.0,
         shared: Sequence[str] = (),
@@ -50,9 +51,24 @@ class BlockingService:
         self._require_sync("transact_async")
         self._refuse_open_transaction()
         await_ended_request()
-        return transact_own(self._source, scoped(work), timeout_s, Attempts.given(attempts), given_key(key), shared=shared)
+        return transact_own(
+            self._source,
+            scoped(work),
+            timeout_s,
+            Attempts.given(attempts),
+            given_key(key),
+            shared=shared,
+            fingerprint=fingerprint,
+        )
 
-    def atomic[T](self, work: Callable[[], T] = NOT_GIVEN, *, attempts: int = 1, timeout_s: float = 30.0, shared: Sequence[str] = ()) -> T:
+    def atomic[T](
+        self,
+        work: Callable[[], T] = NOT_GIVEN,
+        *,
+        attempts: int = 1,
+        timeout_s: float = 30.0,
+        shared: Sequence[str] = (),
+    ) -> T:
         """Runs `work` in the running transaction, or else in a new one, to which the options apply."""
         check_work("atomic", work)
         self._require_sync("atomic_async")

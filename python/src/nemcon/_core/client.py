@@ -405,6 +405,7 @@ def run_transaction[T](
     shared: Sequence[str],
     attempts: Attempts,
     exchange: Exchange | None = None,
+    fingerprint: str | None = None,
 ) -> T:
     if not isinstance(shared, (list, tuple)):
         raise NemconError("INVALID_REQUEST", 'shared is a list of participants, such as ["stock"].')
@@ -417,11 +418,15 @@ def run_transaction[T](
     key_at = key_at or os.environ.get("NEMCON_PARTICIPANT")
     if key is not None and not key_at:
         raise NemconError("INVALID_REQUEST", "Without a sidecar, key_at must name the participant that holds the key.")
+    if fingerprint is not None and (key is None or not isinstance(fingerprint, str)):
+        raise NemconError("INVALID_REQUEST", "A fingerprint is a str, and needs a key.")
+    home = {"keyAt": key_at} if key is not None else {}
+    home |= {"fingerprint": fingerprint} if fingerprint else {}
     runs = FailedRuns()
     exchange = exchange or current_exchange()
     with admission.entered():
         try:
-            return _run_until_decided(api, admission, work, key, key_at, shared, runs, attempts, exchange)
+            return _run_until_decided(api, admission, work, key, home, shared, runs, attempts, exchange)
         except NemconError as error:
             if error.reason == "NOT_JOINED":
                 drop_proofs()
@@ -434,14 +439,14 @@ def _run_until_decided[T](
     admission: Admission,
     work: Callable[[Transaction], T],
     key: str | None,
-    key_at: str | None,
+    home: Mapping[str, str | None],
     shared: Sequence[str],
     runs: FailedRuns,
     attempts: Attempts,
     exchange: Exchange,
 ) -> T:
     sharing = {"shared": shared} if shared else {}
-    headers, home = ({}, {}) if key is None else ({"Idempotency-Key": json.dumps(key)}, {"keyAt": key_at})
+    headers = {} if key is None else {"Idempotency-Key": json.dumps(key)}
     headers |= exchange.begin_headers()
     failures = 0
     outages = 0

@@ -17,8 +17,7 @@ def check_work(name: str, work: object) -> None:
     is_decorator = re.fullmatch(r"@[\w.]+\s*(#.*)?", line)
     if is_decorator or not callable(work):
         raise TypeError(
-            f"service.{name} is neither a context manager nor a decorator. "
-            f"Call service.{name}(work) with a function."
+            f"service.{name} is neither a context manager nor a decorator. Call service.{name}(work) with a function."
         )
 
 

@@ -10,6 +10,7 @@ def transact[T](
     work: Callable[[Transaction], T],
     *,
     key: str | None = None,
+    fingerprint: str | None = None,
     key_at: str | None = None,
     timeout_s: float = 30.0,
     url: str | None = None,
@@ -20,7 +21,9 @@ def transact[T](
 
     With a used `key`, it returns the first run's value, which must be JSON. The participant `key_at` holds the key: by
     default the sidecar's. Raises TransactionAborted, OutcomeUnknown, NemconError, or what `work` raises.
+    A `fingerprint` describes the key's request, and a repeat with another one raises KEY_REUSED.
     It waits for room in an enlisted pool before it begins, and raises OVERLOADED if there is none in time.
     At the participants in `shared`, all calls use one database session from the first run on.
     """
-    return run_transaction(_Api(url, timeout_s), Admission(work, timeout_s), work, key, key_at, shared, Attempts())
+    api, admission = _Api(url, timeout_s), Admission(work, timeout_s)
+    return run_transaction(api, admission, work, key, key_at, shared, Attempts(), fingerprint=fingerprint)

@@ -55,6 +55,7 @@ def transact_own[T](
     before_join: Callable[[Transaction], object] | None = None,
     shared: Sequence[str] = (),
     exchange: Exchange | None = None,
+    fingerprint: str | None = None,
 ) -> T:
     participant = participant_of(source)
 
@@ -84,7 +85,7 @@ def transact_own[T](
     admission = Admission(run, timeout_s, source, has_key=key is not None)
     api = _Api(source.options.url, timeout_s)
     try:
-        return run_transaction(api, admission, run, key, participant, shared, attempts, exchange)
+        return run_transaction(api, admission, run, key, participant, shared, attempts, exchange, fingerprint)
     except _FailedResponse as failed:
         response: T = failed.args[0]
         return response

@@ -1,7 +1,7 @@
 /** What participants are asked about a key, and what follows from their answers. */
 
 import { expect, test } from "vitest";
-import { AT_HOME } from "../../../../coordinator/transactions/open-transactions.ts";
+import { AT_HOME } from "../../../../coordinator/transactions/keys/fingerprints.ts";
 import type { AbortReason } from "../../../../protocols/index.ts";
 import { packResults } from "../../../../runtime/base/values/index.ts";
 import type { ScriptedPeer } from "../../stage/peer.ts";

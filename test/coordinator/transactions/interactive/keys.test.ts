@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { UNAPPLIED } from "../../../../coordinator/transactions/applied-answers.ts";
 import type { BeginCall } from "../../../../coordinator/transactions/calls.ts";
-import { AT_HOME } from "../../../../coordinator/transactions/open-transactions.ts";
+import { AT_HOME, payloadAtHome, withFingerprint } from "../../../../coordinator/transactions/keys/fingerprints.ts";
 import { limits, packResults } from "../../../../runtime/base/values/index.ts";
 import { Stage } from "../../stage/stage.ts";
 import { aborted, COMMITTED, EARLIER_ID, KEY, resultOf, sender, stored, UPDATE, WAITING } from "../../stage/values.ts";
@@ -38,6 +38,29 @@ test("a look-up tells an unused key from one that its home may have lost, and fr
   expect(await lookUp()).toMatchObject({ answer: { outcome: "aborted", reason: "KEY_EXPIRED" } });
   stage.a.failsRecall("KEY_IN_PROGRESS");
   await expect(lookUp()).rejects.toMatchObject({ reason: "OVERLOADED" });
+});
+
+test.for([
+  ["lamp", "lamp", "committed"],
+  ["lamp", "desk", "KEY_REUSED"],
+  ["lamp", "", "committed"],
+  ["", "desk", "committed"],
+] as const)(
+  "a key that was used with the fingerprint %j, and comes with %j, is %s",
+  async ([first, second, wanted]) => {
+    const stage = new Stage();
+    stage.a.recalls(stored([EARLIER_ID, payloadAtHome(withFingerprint(KEY, first)!), resultOf("a"), "42"]));
+    const told = await stage.settled(stage.calls.keys.lookUp(withFingerprint(KEY, second)!, "a", { leftMs: 4_000 }));
+    expect(told).toMatchObject(
+      wanted === "committed" ? { value: "42" } : { value: "", answer: { outcome: "aborted", reason: wanted } },
+    );
+  },
+);
+
+test("a fingerprint needs a key, and has a limit", () => {
+  expect(() => withFingerprint(null, "lamp")).toThrow("needs an idempotency key");
+  expect(withFingerprint(KEY, "x".repeat(limits.keyValueLength))?.fingerprint).toHaveLength(16);
+  expect(() => withFingerprint(KEY, "x".repeat(limits.keyValueLength + 1))).toThrow("Send a hash of it");
 });
 
 test("half of the caller's time is spent on participants that have yet to commit the earlier transaction", async () => {

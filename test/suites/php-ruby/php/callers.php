@@ -59,7 +59,7 @@ final class Steps
         };
         $options = ['key' => $asked['key'] ?? null, 'keyAt' => $asked['keyAt'] ?? null];
         $options += ['timeout' => $asked['timeoutMs'] / 1000, 'database' => $asked['hasDatabase']];
-        $options += array_intersect_key($asked, ['attempts' => true]);
+        $options += array_intersect_key($asked, ['attempts' => true, 'fingerprint' => true]);
         $this->run($asked['before'] ?? 'EVAL');
         try {
             $value = Nemcon::transact($work, ...$options);

@@ -17,6 +17,7 @@ class Callers < Rails::Application
   config.api_only = true
   config.eager_load = false
   config.cache_classes = true
+  config.cache_store = :memory_store
   config.secret_key_base = "test"
   config.hosts.clear
   config.logger = ActiveSupport::TaggedLogging.new(Logger.new($stderr))
@@ -60,7 +61,8 @@ class StepsController < ActionController::API
   def steps = asked["steps"]
 
   def options
-    { key: asked["key"], key_at: asked["keyAt"], timeout: asked["timeoutMs"] / 1000.0, database: asked["hasDatabase"],
+    { key: asked["key"], fingerprint: asked["fingerprint"],
+      key_at: asked["keyAt"], timeout: asked["timeoutMs"] / 1000.0, database: asked["hasDatabase"],
       attempts: asked["attempts"] }.compact
   end
 
@@ -127,7 +129,7 @@ class StepsController < ActionController::API
     url = URI(address)
     sent = kind.new(url, "Content-Type" => "text/plain")
     response = Net::HTTP.start(url.host, url.port) { _1.request(sent, body || "{}") }
-    call(kind, "#{response["Location"]}/") if response.is_a?(Net::HTTPRedirection)
+    call(kind, "#{response["Location"]}/") if response["Location"]
   end
 end
 

@@ -163,15 +163,15 @@ func handlerOn(db *gorm.DB) http.HandlerFunc {
 func transactOn(db *gorm.DB, enlisted *sql.DB) http.HandlerFunc {
 	return func(response http.ResponseWriter, request *http.Request) {
 		var body struct {
-			Steps                       []string
-			Key, KeyAt, Protocol, Value string
-			TimeoutMs                   int
-			Attempts                    *int
-			HasDatabase                 bool
+			Steps                                    []string
+			Key, KeyAt, Fingerprint, Protocol, Value string
+			TimeoutMs                                int
+			Attempts                                 *int
+			HasDatabase                              bool
 		}
 		json.NewDecoder(request.Body).Decode(&body)
 		options := []nemcon.TransactOption{nemcon.WithTimeout(time.Duration(body.TimeoutMs) * time.Millisecond),
-			nemcon.WithKeyAt(body.KeyAt), nemcon.WithProtocol(body.Protocol)}
+			nemcon.WithKeyAt(body.KeyAt), nemcon.WithFingerprint(body.Fingerprint), nemcon.WithProtocol(body.Protocol)}
 		if body.Key != "" {
 			options = append(options, nemcon.WithKey(body.Key))
 		}

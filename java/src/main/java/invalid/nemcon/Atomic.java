@@ -30,6 +30,12 @@ public @interface Atomic {
    */
   String key() default "";
 
+  /**
+   * {@return an expression of SpEL, whose text describes the request that the key stands for} A
+   * repeat with another text, or by another method, fails with the reason KEY_REUSED.
+   */
+  String fingerprint() default "";
+
   /** {@return the participant that stores the key, if that is not the application's own} */
   String keyAt() default "";
 

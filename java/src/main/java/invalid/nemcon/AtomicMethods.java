@@ -97,12 +97,13 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
     var atomic = AnnotatedElementUtils.findMergedAnnotation(method, Atomic.class);
     var options =
         new TransactOptions(
-            atomic.key().isEmpty() ? null : keyOf(atomic.key(), method, call),
+            atomic.key().isEmpty() ? null : textOf(atomic.key(), method, call),
             atomic.keyAt(),
             Duration.ofMillis(atomic.timeoutMs()),
             atomic.protocol(),
             atomic.usesDatabase(),
-            atomic.attempts());
+            atomic.attempts(),
+            fingerprintOf(atomic, method, call));
     // Without a copy, a rerun would skip the advice within, such as @Transactional.
     Transactions.Work work = () -> ((ProxyMethodInvocation) call).invocableClone().proceed();
     return transactions
@@ -110,7 +111,16 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
         .run(new Transactions.Task(method, options, method.getGenericReturnType(), work));
   }
 
-  private String keyOf(String text, Method method, MethodInvocation call) {
+  /** Two methods that use one id as their key must not be taken for repeats of each other. */
+  private String fingerprintOf(Atomic atomic, Method method, MethodInvocation call) {
+    var name = method.getDeclaringClass().getSimpleName() + "." + method.getName();
+    if (atomic.fingerprint().isEmpty()) {
+      return atomic.key().isEmpty() ? "" : name;
+    }
+    return name + " " + textOf(atomic.fingerprint(), method, call);
+  }
+
+  private String textOf(String text, Method method, MethodInvocation call) {
     var context =
         new MethodBasedEvaluationContext(
             call.getThis(), method, call.getArguments(), new DefaultParameterNameDiscoverer()) {

@@ -12,6 +12,7 @@ import java.util.Objects;
  * @param protocol the commit protocol; empty for the coordinator's default
  * @param usesDatabase false if the work only calls other services
  * @param attempts how often the work may run
+ * @param fingerprint describes the request that the key stands for; empty for none
  */
 public record TransactOptions(
     String key,
@@ -19,12 +20,13 @@ public record TransactOptions(
     Duration timeout,
     String protocol,
     boolean usesDatabase,
-    int attempts) {
+    int attempts,
+    String fingerprint) {
   static final long TIMEOUT_MS = 10_000;
 
   /** No key, one attempt, ten seconds, and the application's database if it has one. */
   public static final TransactOptions DEFAULTS =
-      new TransactOptions(null, "", Duration.ofMillis(TIMEOUT_MS), "", true, 1);
+      new TransactOptions(null, "", Duration.ofMillis(TIMEOUT_MS), "", true, 1, "");
 
   /**
    * {@return these options with an idempotency key}
@@ -33,7 +35,18 @@ public record TransactOptions(
    */
   public TransactOptions withKey(String given) {
     Objects.requireNonNull(given, "The key is null.");
-    return new TransactOptions(given, keyAt, timeout, protocol, usesDatabase, attempts);
+    return new TransactOptions(
+        given, keyAt, timeout, protocol, usesDatabase, attempts, fingerprint);
+  }
+
+  /**
+   * {@return these options with a fingerprint, so that a repeat with another one fails}
+   *
+   * @param given describes the request that the key stands for, such as its body
+   */
+  public TransactOptions withFingerprint(String given) {
+    Objects.requireNonNull(given, "The fingerprint is null.");
+    return new TransactOptions(key, keyAt, timeout, protocol, usesDatabase, attempts, given);
   }
 
   /**
@@ -42,7 +55,8 @@ public record TransactOptions(
    * @param participant the one that stores the key
    */
   public TransactOptions withKeyAt(String participant) {
-    return new TransactOptions(key, participant, timeout, protocol, usesDatabase, attempts);
+    return new TransactOptions(
+        key, participant, timeout, protocol, usesDatabase, attempts, fingerprint);
   }
 
   /**
@@ -51,7 +65,7 @@ public record TransactOptions(
    * @param given the time for all runs together
    */
   public TransactOptions withTimeout(Duration given) {
-    return new TransactOptions(key, keyAt, given, protocol, usesDatabase, attempts);
+    return new TransactOptions(key, keyAt, given, protocol, usesDatabase, attempts, fingerprint);
   }
 
   /**
@@ -60,7 +74,7 @@ public record TransactOptions(
    * @param name such as 3pc
    */
   public TransactOptions withProtocol(String name) {
-    return new TransactOptions(key, keyAt, timeout, name, usesDatabase, attempts);
+    return new TransactOptions(key, keyAt, timeout, name, usesDatabase, attempts, fingerprint);
   }
 
   /**
@@ -69,11 +83,11 @@ public record TransactOptions(
    * @param most how often it may run
    */
   public TransactOptions withAttempts(int most) {
-    return new TransactOptions(key, keyAt, timeout, protocol, usesDatabase, most);
+    return new TransactOptions(key, keyAt, timeout, protocol, usesDatabase, most, fingerprint);
   }
 
   /** {@return these options for work that only calls other services} */
   public TransactOptions withoutDatabase() {
-    return new TransactOptions(key, keyAt, timeout, protocol, false, attempts);
+    return new TransactOptions(key, keyAt, timeout, protocol, false, attempts, fingerprint);
   }
 }

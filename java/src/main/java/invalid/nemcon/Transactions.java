@@ -174,6 +174,8 @@ public final class Transactions implements DisposableBean {
     var fields = new HashMap<String, Object>();
     fields.putAll(Map.of("keyAt", options.keyAt(), "protocol", options.protocol()));
     fields.compute("attempts", (_, _) -> options.attempts() == 1 ? null : options.attempts());
+    fields.compute(
+        "fingerprint", (_, _) -> options.fingerprint().isEmpty() ? null : options.fingerprint());
     fields.compute("key", (_, _) -> options.key());
     if (options.usesDatabase() && application.dataSource() != null) {
       if (application.settings().participant().isEmpty()) {
