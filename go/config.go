@@ -22,6 +22,9 @@ type Config struct {
 	Services map[string]string
 	// Unprobed are the participants whose services get no probe. Its variable is NEMCON_NO_PROBE.
 	Unprobed []string
+	// Plain are the prefixes of the routes that take a write with neither a ticket nor Nemcon-Context: none. By default
+	// all do if the database's participant is known, and none does otherwise. Its variable is NEMCON_PLAIN.
+	Plain []string
 	// TLS is for https addresses of nemcon. Its variables are NEMCON_TLS_AUTHORITY, NEMCON_TLS_CERTIFICATE and NEMCON_TLS_KEY.
 	TLS *tls.Config
 	// Token identifies this caller in place of a certificate. Its variable is NEMCON_CALLER_TOKEN.
@@ -33,6 +36,7 @@ type settings struct {
 	server   *server
 	services map[string]string // By HOST:PORT or host, in lower case.
 	unprobed []string
+	plain    []string
 	mistake  *Failure
 }
 
@@ -59,7 +63,7 @@ func currentSettings() *settings {
 }
 
 func settingsOf(config Config) *settings {
-	result := &settings{unprobed: listOr(config.Unprobed, "NEMCON_NO_PROBE")}
+	result := &settings{unprobed: listOr(config.Unprobed, "NEMCON_NO_PROBE"), plain: listOr(config.Plain, "NEMCON_PLAIN")}
 	var ofServer *Failure
 	result.services, result.mistake = servicesOf(config.Services)
 	result.server, ofServer = serverOf(config)

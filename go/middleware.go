@@ -36,7 +36,8 @@ var hidesStatus = regexp.MustCompile(`(?i)^application/(grpc-web|connect\+)`)
 // replaces the response by a 500.
 //
 // A request without a ticket only gets a context that db and [Calls] accept. If it has come from within a transaction,
-// its writes are refused. Middleware panics unless db is from [Enlist].
+// its writes are refused. So is a write that does not say where it has come from, unless [Config] opens its route.
+// Middleware panics unless db is from [Enlist].
 func Middleware(db *sql.DB) func(http.Handler) http.Handler {
 	target := databaseOf(db)
 	return func(next http.Handler) http.Handler { return middleware{target, next} }
@@ -57,6 +58,8 @@ func (m middleware) ServeHTTP(response http.ResponseWriter, request *http.Reques
 		m.serveJoined(response, request)
 	case transactionContext.MatchString(name):
 		serveReadOnly(m.next, response, request)
+	case m.db.isUnmarkedWrite(request):
+		refuseUnmarked(response, request)
 	default:
 		from := origin{request.Method, request.Header.Get("Traceparent"), request.URL}
 		ctx := withScope(request.Context(), &scope{context: cmp.Or(name, noTransaction), origin: from})

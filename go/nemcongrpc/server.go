@@ -56,6 +56,8 @@ func joining(middleware func(http.Handler) http.Handler) grpc.UnaryServerInterce
 			return reply, err
 		case http.StatusBadRequest:
 			return nil, status.Error(codes.InvalidArgument, failure)
+		case http.StatusForbidden:
+			return nil, status.Error(codes.PermissionDenied, failure)
 		}
 		return nil, status.Error(codes.Internal, failure)
 	}

@@ -68,8 +68,11 @@ export interface EnlistOptions {
   readonly idempotency?: IdempotencyOptions | undefined;
   /** Makes the middleware run chosen requests as transactions, so that their hooks can send (docs/use/messaging.md). */
   readonly atomicRequests?: AtomicRequestsOptions | undefined;
-  /** true: a request without a ticket is refused. */
-  readonly required?: boolean | undefined;
+  /**
+   * The routes that take a write with neither a ticket nor `Nemcon-Context: none`: all, none, or those with these
+   * prefixes. Default: those of NEMCON_PLAIN, or else all if the service has a participant, and none if it only joins.
+   */
+  readonly plain?: boolean | readonly string[] | undefined;
   /** For tests. true: a write that belongs to no request under way is refused. */
   readonly strict?: boolean | undefined;
   /** true: calls of one transaction use different rows, so one may read a table that another has changed. */
@@ -103,7 +106,11 @@ const CHECKS: Readonly<Record<keyof EnlistOptions, Check>> = {
     'an object with a function that chooses requests, such as { when: (request) => request.method !== "GET" }',
     (value) => typeof (value as AtomicRequestsOptions | null)?.when === "function",
   ],
-  required: oneOf(true, false),
+  plain: [
+    'true, false, or a list of prefixes such as ["/admin"]',
+    (value) =>
+      typeof value === "boolean" || (Array.isArray(value) && value.every((each) => String(each).startsWith("/"))),
+  ],
   strict: oneOf(true, false),
   independentCalls: oneOf(true, false),
   connections: ["a whole number above 0", (value) => Number.isInteger(value) && Number(value) > 0],

@@ -16,6 +16,10 @@ return [
     // The participant of each service that is called, such as ['stock:8001' => 'stock'].
     'services' => env('NEMCON_SERVICES'),
 
+    // The prefixes of the routes that take a write with neither a ticket nor Nemcon-Context: none, such as ['/admin'].
+    // By default all do if the participant is set, and none does otherwise.
+    'plain' => env('NEMCON_PLAIN'),
+
     // The participants whose services get no probe.
     'no_probe' => env('NEMCON_NO_PROBE'),
 

@@ -16,6 +16,9 @@ from topics import Topic
 
 from nemcon._core import warnings
 
+# Requests without a ticket are the judge of many tests.
+os.environ["NEMCON_PLAIN"] = "/"
+
 IN_SOAK = os.environ.get("TIER") == "soak"
 DRIVERS = ["psycopg", "psycopg2", "asyncpg", *(["psycopg_async"] if IN_SOAK else [])]
 INTERFACES = ["wsgi", "asgi"]

@@ -17,7 +17,7 @@ import sqlalchemy
 from grpc import StatusCode
 from grpclib.client import Channel, UnaryUnaryMethod
 from sqlalchemy.util import greenlet_spawn
-from stacks import NEVER_S, Alchemy, Django, Regret, sell, serve_wsgi, sold, url_for, urlopen
+from stacks import NEVER_S, Alchemy, Django, Regret, sell, sold, url_for
 
 import nemcon
 from nemcon._calls.services import named_services
@@ -250,13 +250,14 @@ def test_streams_are_refused_on_both_sides(shop: Shop) -> None:
     assert shop.caller.atomic(outside) == [b"listed"]
 
 
-def test_required_refuses_calls_without_a_valid_ticket_and_lets_probes_pass(shop: Shop) -> None:
-    shop.stack.configure(required=True)
-    with pytest.raises(grpc.RpcError, match="TICKET_REFUSED"):
-        shop.sell(b"a")
+def test_a_closed_service_takes_a_call_with_a_ticket_from_outside_or_for_its_health(shop: Shop) -> None:
+    shop.stack.configure(plain=False)
+    assert code_of(lambda: shop.sell(b"a")) == StatusCode.PERMISSION_DENIED
+    with nemcon.outside():
+        shop.sell(b"c")
     assert code_of(lambda: shop.sell(b"b", metadata=[("nemcon-ticket", "x")])) == StatusCode.INVALID_ARGUMENT
     shop.channel.unary_unary("/grpc.health.v1.Health/Sell")(b"probe")
-    assert sold() == ["probe"]
+    assert sold() == ["c", "probe"]
 
 
 @pytest.mark.parametrize("shared", [[], ["stock"]])
@@ -267,7 +268,8 @@ def test_a_retry_policy_commits_once(shop: Shop, shared: list[str]) -> None:
     config = json.dumps({"methodConfig": [{"name": [{}], "retryPolicy": policy}]})
     shop.steps = [lambda context: context.abort(StatusCode.UNAVAILABLE, "busy")]
     with grpc.insecure_channel(shop.address, [*DIRECT, ("grpc.service_config", config)]) as channel:
-        assert (shop.caller.transact(lambda _: channel.unary_unary(SELL)(b"a"), shared=shared), sold()) == (b"a", ["a"])
+        reply = shop.caller.transact(lambda _: channel.unary_unary(SELL)(b"a"), shared=shared, attempts=2)
+        assert (reply, sold()) == (b"a", ["a"])
         shop.steps = [lambda context: context.abort(StatusCode.ABORTED, "prepared")]
         accepting = partial(channel.unary_unary(SELL), b"b", metadata=[("nemcon-accept", "409")])
         code = shop.caller.transact(lambda _: code_of(accepting), shared=shared)

@@ -191,9 +191,9 @@ def test_a_stored_response_has_its_origin_as_on_node(sync_api: Alchemy) -> None:
 
 
 def test_a_key_replaces_no_ticket(sync_api: Alchemy) -> None:
-    caller = Caller(sync_api, required=True)
+    caller = Caller(sync_api, plain=False)
     handler = selling(sync_api, 200, 200)
-    assert caller.post(handler).body.startswith(b"TICKET_REFUSED")
+    assert caller.post(handler).status == 403
 
     def order(tx: nemcon.Transaction) -> int:
         return tx.on("stock").invite(lambda ticket: caller.post(handler, **tx.headers(ticket))).status

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 from conftest import IN_SOAK
-from stacks import NEVER_S, Regret, Stack, admin, forbid_sharing, sell, sold
+from stacks import NEVER_S, Regret, Stack, admin, forbid_sharing, sell, sold, urlopen
 
 import nemcon
 
@@ -170,10 +170,32 @@ def test_a_second_call_may_not_miss_the_rows_of_the_first(stack: Stack, monkeypa
 
 
 def test_a_refused_ticket_runs_nothing(stack: Stack) -> None:
-    stack.configure(required=True)
-    for ticket in [None, "", "nonsense", "c.1~" + "a" * 22]:
+    for ticket in ["", "nonsense", "c.1~" + "a" * 22]:
         status, failure = stack.call(lambda: stack.auto(sell("a")), ticket)
-        assert (status, failure.split()[0], sold()) == (500 if ticket is None else 400, "TICKET_REFUSED", [])
+        assert (status, failure.split()[0], sold()) == (400, "TICKET_REFUSED", [])
+
+
+@pytest.mark.parametrize(
+    ("options", "variable", "status"),
+    [
+        ({"participant": None}, "", 403),
+        ({"participant": None}, "/admin, /run", 200),
+        ({"participant": None, "plain": True}, "", 200),
+        ({}, "", 200),
+        ({}, "none", 403),
+        ({"plain": ["/admin"]}, "/", 403),
+    ],
+)
+def test_a_write_that_says_nothing_of_a_transaction_needs_an_open_route(
+    stack: Stack, monkeypatch: pytest.MonkeyPatch, options: dict[str, Any], variable: str, status: int
+) -> None:
+    monkeypatch.delenv("NEMCON_PARTICIPANT", raising=False)
+    monkeypatch.setenv("NEMCON_PLAIN", variable)
+    stack.configure(**options)
+    assert (stack.call(lambda: stack.auto(sell("a")))[0], sold()) == (status, ["a"] if status == 200 else [])
+    marked = stack.request(lambda: stack.auto(sell("b")))
+    marked.add_header("Nemcon-Context", "none")
+    assert (urlopen(marked).status, sold()) == (200, ["b"])
 
 
 @pytest.mark.parametrize("commits", [True, False])

@@ -5,6 +5,8 @@ import { refusal, type WholeResponse } from "../../node/enlist/request-rules.ts"
 import { NemconError } from "../../runtime/base/errors/index.ts";
 import type { Log } from "../../runtime/base/telemetry/logs/index.ts";
 import {
+  CONTEXT_HEADER,
+  NO_TRANSACTION,
   ACCEPT_HEADER,
   acceptedIn,
   ACCIDENT,
@@ -20,7 +22,7 @@ import {
   UNPROXIED,
   type TicketFate,
 } from "../../runtime/base/values/index.ts";
-import { CONTEXT_HEADER, contextOf, headerOf, headersForCallee, NO_TRANSACTION } from "./headers.ts";
+import { contextOf, headerOf, headersForCallee } from "./headers.ts";
 import { HeldBodies, send, withFailure, type Answer, type HeldRequest } from "./held.ts";
 import { WITHOUT_TICKET } from "./hops.ts";
 import type { ProxyOptions } from "./options.ts";

@@ -2,15 +2,14 @@
 
 import type { IncomingMessage } from "node:http";
 
+import { CONTEXT_HEADER } from "../../runtime/base/values/index.ts";
+
 export type RawHeaders = string[];
 type Head = Pick<IncomingMessage, "headers" | "rawHeaders">;
 
 /** Node's own limit is below what browsers' cookies and applications' responses reach. */
 export const MAX_HEADER_BYTES = 64 * 1_024;
 
-export const CONTEXT_HEADER = "Nemcon-Context";
-/** The context of a request without a transaction, and of a background job. */
-export const NO_TRANSACTION = "none";
 /** The proxy's name in the header Via. */
 export const PSEUDONYM = "nemcon";
 

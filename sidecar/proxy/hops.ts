@@ -2,8 +2,8 @@
 
 import type { IncomingMessage } from "node:http";
 import { PAST_PROXY, refusal, type WholeResponse } from "../../node/enlist/request-rules.ts";
-import { isContextOfTransaction, mayWrite, TICKET_HEADER } from "../../runtime/base/values/index.ts";
-import { CONTEXT_HEADER, forwardsLeft, headerOf, PSEUDONYM } from "./headers.ts";
+import { CONTEXT_HEADER, isContextOfTransaction, mayWrite, TICKET_HEADER } from "../../runtime/base/values/index.ts";
+import { forwardsLeft, headerOf, PSEUDONYM } from "./headers.ts";
 import { wholeOf } from "./held.ts";
 
 /** A request that has passed so many proxies of nemcon is in a loop. */

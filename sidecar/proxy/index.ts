@@ -11,6 +11,8 @@ import { binding, limitConnections } from "../../runtime/net/port/index.ts";
 import { openSpans } from "../../runtime/base/telemetry/spans/index.ts";
 import { traceContextIn } from "../../runtime/base/telemetry/trace-context/index.ts";
 import {
+  CONTEXT_HEADER,
+  NO_TRANSACTION,
   CALL_HEADER,
   isContextOfTransaction,
   PROBE,
@@ -23,7 +25,7 @@ import {
 import { ApplicationWatch } from "./application-watch.ts";
 import { AtomicRequests, type LoggedFailure, type ProxyClient, type RequestPorts } from "./atomic.ts";
 import { Calls } from "./calls.ts";
-import { CONTEXT_HEADER, headerOf, headersForApplication, MAX_HEADER_BYTES, NO_TRANSACTION } from "./headers.ts";
+import { headerOf, headersForApplication, MAX_HEADER_BYTES } from "./headers.ts";
 import { HeldBodies, send, wholeOf, type HeldRequest } from "./held.ts";
 import { finalAnswerTo, WITHOUT_TICKET } from "./hops.ts";
 import { answerJoined, REFUSED } from "./joined.ts";

@@ -21,9 +21,10 @@ import {
   unproven,
   type BranchPort,
   type PendingWork,
+  NO_TRANSACTION,
   type ResponseFate,
 } from "../../runtime/base/values/index.ts";
-import { headersForApplication, NO_TRANSACTION, without, type RawHeaders } from "./headers.ts";
+import { headersForApplication, without, type RawHeaders } from "./headers.ts";
 import { type Answer, type HeldRequest } from "./held.ts";
 import type { ProxyOptions } from "./options.ts";
 import type { Upstream } from "./upstream.ts";

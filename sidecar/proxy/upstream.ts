@@ -6,6 +6,7 @@ import type { Duplex } from "node:stream";
 import { hasGraphqlErrors, refusal, RETRY_SOON, type WholeResponse } from "../../node/enlist/request-rules.ts";
 import { sharedLookup } from "../../runtime/base/dns/index.ts";
 import {
+  CONTEXT_HEADER,
   ACCIDENT,
   answerOf,
   FailedCall,
@@ -19,7 +20,6 @@ import {
 } from "../../runtime/base/values/index.ts";
 import { noteStreamed } from "./buffers.ts";
 import {
-  CONTEXT_HEADER,
   expectsContinue,
   headerOf,
   headersForClient,

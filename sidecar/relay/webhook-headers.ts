@@ -3,6 +3,7 @@
 import { createHmac } from "node:crypto";
 import { unescape } from "node:querystring";
 import { NemconError } from "../../runtime/base/errors/index.ts";
+import { CONTEXT_HEADER, NO_TRANSACTION } from "../../runtime/base/values/index.ts";
 import type { Access } from "./target.ts";
 
 /** The relay or `fetch` sets these. */
@@ -13,7 +14,10 @@ const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]+={0,2})$/;
 const SECRET_BYTES = 24;
 
 export class WebhookHeaders {
-  private readonly constant = new Headers({ "content-type": "application/cloudevents+json" });
+  private readonly constant = new Headers({
+    "content-type": "application/cloudevents+json",
+    [CONTEXT_HEADER]: NO_TRANSACTION,
+  });
   private readonly keys: readonly Buffer[];
 
   /** @throws NemconError USAGE */

@@ -13,9 +13,10 @@ import { isMissing } from "../support/database-servers.ts";
 import { eventually } from "../support/processes/processes.ts";
 
 const WRITE = "INSERT INTO orders VALUES (1)";
+export const [CLOSED, PARTLY_OPEN] = [{ NEMCON_PLAIN: undefined }, { NEMCON_PLAIN: "/health,/orders" }];
 const FAILED = { data: null, errors: [{ message: "Sold out." }] };
 
-/** @returns the stack's application with no option set, and one that accepts its one snapshot */
+/** @returns the stack's application with no option set, and one that accepts its one snapshot and is `PARTLY_OPEN` */
 type StartBoth = (database: string, sidecar: string, folder: string) => Promise<[Puppet, Puppet]>;
 
 /** For a program of test/support/stacks/, which takes its settings from variables. */
@@ -25,7 +26,7 @@ export function bothOf(build: (folder: string) => Promise<CommandLine>): StartBo
     const [first, second] = await freePorts(2);
     const start = (port: unknown, env = {}) =>
       startPuppet([...program, database, String(port)], folder, { NEMCON_URL: sidecar, ...env });
-    return Promise.all([start(first), start(second, { NEMCON_ONESNAPSHOT: "true" })]);
+    return Promise.all([start(first, CLOSED), start(second, { NEMCON_ONESNAPSHOT: "true", ...PARTLY_OPEN })]);
   };
 }
 
@@ -78,6 +79,25 @@ export function describeDefaults(stack: "rails" | "laravel" | "spring" | "go", s
         });
         expect(response.headers.get("nemcon-failure"), path).toMatch(/^TICKET_REFUSED/);
       }
+    });
+
+    test("a write that says nothing of a transaction is refused, unless its route is open", async () => {
+      const post = async ({ origin }: Puppet, path: string, more = {}) => {
+        const headers = { "Content-Type": "application/json", ...more };
+        const response = await fetch(origin + path, {
+          method: "POST",
+          headers,
+          body: JSON.stringify({ steps: [WRITE] }),
+        });
+        return `${response.status} ${await response.text()}`;
+      };
+      const { plain, accepting } = site();
+      expect(await post(plain, "/orders")).toMatch(/^403 .*Nemcon-Context: none.*NEMCON_PLAIN/);
+      expect(await post(accepting, "/private")).toMatch(/^403 .*NEMCON_PLAIN/);
+      expect(await post(plain, "/orders", { "Nemcon-Context": "none" })).toMatch(/^200/);
+      expect(await post(accepting, "/orders")).toMatch(/^200/);
+      const read = await fetch(`${plain.origin}/no/such/route`);
+      expect(read.headers.get("nemcon-failure")).toBeNull();
     });
 
     test("a request whose status would be in its body is refused before its handler", async () => {

@@ -20,9 +20,9 @@ export interface Answer {
   readonly error?: string;
 }
 
-/** The program prints its port, and ends with its standard input. */
+/** The program prints its port, and ends with its standard input. Its routes are open, since plain requests are the judge. */
 export async function startPuppet([program, ...rest]: CommandLine, cwd: string, env = {}): Promise<Puppet> {
-  const child = spawn(program, rest, { cwd, env: { ...process.env, ...env } });
+  const child = spawn(program, rest, { cwd, env: { ...process.env, NEMCON_PLAIN: "/", ...env } });
   const closed = once(child, "close");
   let said = "";
   child.stderr.on("data", (chunk: Buffer) => void (said += chunk.toString()));

@@ -10,7 +10,7 @@ import { enlistSqlite } from "nemcon/orm";
 const users = enlistSqlite({
   client: connect(),
   participant: "users",
-  required: true,
+  plain: false,
   open: () => new Database("users.db"),
 });
 

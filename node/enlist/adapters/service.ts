@@ -134,7 +134,7 @@ export function serviceOf(pool: EnlistedPool): Service {
 
 async function join<T>(pool: EnlistedPool, header: TicketHeader, work: () => T | PromiseLike<T>): Promise<T> {
   checkFunction(work, "The work of a transaction");
-  const ticket = ticketIn(header, pool.options.required ?? false);
+  const ticket = ticketIn(header, pool.options.plain === false);
   if (ticket === null) {
     const context = plainContext(pool.options);
     return awaitedWithin(context, work).finally(() => (context.isOver = true));

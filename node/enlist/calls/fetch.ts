@@ -16,16 +16,16 @@ import {
 } from "../../../runtime/base/values/index.ts";
 import { withoutContext } from "../core/context.ts";
 import { isBatch } from "./batches.ts";
-import type { Callee, Callees, CurrentCallees, OnAnswer } from "./ports.ts";
+import { AFTER_COMMIT, type Callee, type Callees, type CurrentCallees, type OnAnswer } from "./ports.ts";
 import { bodyForRedirect, fetchFailed, isRedirect, MOST_REDIRECTS, redirected } from "./redirects.ts";
 
 /** A request as undici, on which `fetch` is built, announces it. */
-interface UndiciRequest {
+export interface UndiciRequest {
   readonly origin: string | URL;
   readonly method: string;
   readonly path: string;
   /** Names and values in turn; one text before undici 6. */
-  readonly headers: readonly unknown[] | string;
+  readonly headers: unknown[] | string;
   addHeader(name: string, value: string): void;
 }
 
@@ -133,7 +133,7 @@ async function sendWithTicket(request: Request, body: unknown, callee: Callee, s
       answerAsProbed: async (onAnswer) => deliver(probed, onAnswer),
       send: async (own, onAnswer) => {
         if (own === null) request.headers.delete(TICKET_HEADER);
-        for (const [header, value] of Object.entries(own ?? {})) request.headers.set(header, value);
+        for (const [header, value] of Object.entries(own ?? AFTER_COMMIT)) request.headers.set(header, value);
         deliver(await sender.send().catch(unanswered), onAnswer);
       },
     })
@@ -148,7 +148,7 @@ function answerIn({ status, headers }: Response): CallAnswer {
   return answerOf(status, (name) => headers.get(name));
 }
 
-function urlOfUndici({ origin, path }: UndiciRequest): URL | null {
+export function urlOfUndici({ origin, path }: UndiciRequest): URL | null {
   return URL.parse(new URL(origin).origin + path);
 }
 

@@ -22,10 +22,10 @@ import {
   standsForCall,
   TICKET_HEADER,
 } from "../../../runtime/base/values/index.ts";
-import { withoutContext } from "../core/context.ts";
+import { currentContext, withoutContext } from "../core/context.ts";
 import { isBatch } from "./batches.ts";
 import { answerIn, HttpAnswer } from "./http-answer.ts";
-import type { Callee, CurrentCallees } from "./ports.ts";
+import { AFTER_COMMIT, type Callee, type CurrentCallees } from "./ports.ts";
 
 type Method = (...given: unknown[]) => unknown;
 type AddRequest = (this: Agent, request: ClientRequest, options: RequestOptions, ...rest: unknown[]) => void;
@@ -37,7 +37,7 @@ export function interceptHttp(currentCallees: CurrentCallees): void {
   const agents = Agent.prototype as Agent & { addRequest: AddRequest };
   const { addRequest } = agents;
   agents.addRequest = function (request, options, ...rest) {
-    if (currentCallees() !== null) optionsByRequest.set(request, options);
+    if (currentContext() !== undefined) optionsByRequest.set(request, options);
     addRequest.call(this, request, options, ...rest);
   };
   subscribe("http.client.request.created", (message) => {
@@ -49,7 +49,7 @@ export function interceptHttp(currentCallees: CurrentCallees): void {
   });
 }
 
-function urlOfHttp(request: ClientRequest): URL | null {
+export function urlOfHttp(request: ClientRequest): URL | null {
   const { protocol, host, path } = request;
   // A request to a forward proxy has the whole URL as its path.
   if (!path.startsWith("/")) return URL.parse(path);
@@ -83,7 +83,7 @@ function carryTicket(request: ClientRequest, url: URL, callee: Callee): void {
       answerAsProbed: (onAnswer) => answer.replaceBy(probed, onAnswer),
       send: (own, onAnswer) => {
         if (own === null) request.removeHeader(TICKET_HEADER);
-        for (const [name, value] of Object.entries(own ?? {})) request.setHeader(name, value);
+        for (const [name, value] of Object.entries(own ?? AFTER_COMMIT)) request.setHeader(name, value);
         const answered = answer.expect(onAnswer);
         release();
         return answered;

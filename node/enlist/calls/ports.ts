@@ -1,6 +1,9 @@
 /** What the HTTP and gRPC clients need from the request or transaction in which a call is made. */
 
-import type { CallAnswer } from "../../../runtime/base/values/index.ts";
+import { CONTEXT_HEADER, NO_TRANSACTION, type CallAnswer } from "../../../runtime/base/values/index.ts";
+
+/** nemcon's headers of a call that has waited for its transaction's commit. */
+export const AFTER_COMMIT = { [CONTEXT_HEADER]: NO_TRANSACTION };
 
 /** To be called before the application sees the response. @param part its header Nemcon-Part */
 export type OnAnswer = (answer: CallAnswer, part?: unknown) => void;
@@ -44,3 +47,14 @@ export type Callees = (url: URL, method: string) => Callee | null;
 
 /** @returns null outside any scope */
 export type CurrentCallees = () => Callees | null;
+
+/** What a write without a ticket tells its callee. */
+export interface Mark {
+  /** The header Nemcon-Context. */
+  readonly context: string;
+  /** @param failure the answer's header Nemcon-Failure */
+  noteAnswer(failure: string | undefined): void;
+}
+
+/** @returns null: the running code's call needs no mark */
+export type MarkOf = (method: string, url: () => URL | null) => Mark | null;

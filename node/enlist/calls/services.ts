@@ -1,7 +1,7 @@
 /** The option `services`: within a scope, each HTTP or gRPC call to one of its addresses carries a new ticket. */
 
 import { checkName } from "../../../runtime/base/errors/index.ts";
-import { mayWrite } from "../../../runtime/base/values/index.ts";
+import { mayWrite, NO_TRANSACTION, UNPROXIED } from "../../../runtime/base/values/index.ts";
 import { CLIENT_TRANSACT, isInClientTransact } from "../core/client-transact.ts";
 import { currentContext, currentScope } from "../core/context.ts";
 import { isReadOnlyCall, refuseWrite } from "../core/read-only-call.ts";
@@ -12,7 +12,8 @@ import { calleeOf, misspelledCallee, redirectedCallee, type CalledService } from
 import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
 import { interceptHttp2 } from "./http2.ts";
-import type { Callee, Callees } from "./ports.ts";
+import { markCalls } from "./marks.ts";
+import type { Callee, Callees, Mark } from "./ports.ts";
 
 interface NamedService extends CalledService {
   readonly address: ServiceAddress;
@@ -22,6 +23,8 @@ interface NamedService extends CalledService {
 const KEY = Symbol.for("nemcon.services");
 const shared = globalThis as { [KEY]?: Map<string, NamedService> };
 
+const UNNAMED = "has refused a write without a ticket. Name that address in services, or call it in service.outside.";
+
 /** Patches no HTTP client unless an address is named. @throws NemconError INVALID_REQUEST */
 export function carryOnTo({ services = {}, client, grpc }: EnlistOptions): void {
   const named = Object.entries(services).map(([text, given]) => {
@@ -30,8 +33,8 @@ export function carryOnTo({ services = {}, client, grpc }: EnlistOptions): void 
     const address = checkedAddress(text);
     return { address, name: textOf(address), participant, needsProof: probe, client };
   });
-  interceptChannels(grpc?.Channel, currentCallees);
-  interceptGrpc(currentCallees);
+  interceptChannels(grpc?.Channel, currentCallees, markOf);
+  interceptGrpc(currentCallees, markOf);
   for (const service of named) (shared[KEY] ??= intercept()).set(service.name, service);
 }
 
@@ -39,6 +42,7 @@ function intercept(): Map<string, NamedService> {
   interceptFetch(currentCallees);
   interceptHttp(currentCallees);
   interceptHttp2(currentCallees);
+  markCalls(markOf);
   return new Map();
 }
 
@@ -57,6 +61,20 @@ function currentCallees(): Callees | null {
     const similar = namesLike(called);
     return similar.length === 0 ? null : misspelledCallee(scope, similar);
   };
+}
+
+/** Code without a context may have lost that of a transaction, so its calls get no mark. */
+function markOf(method: string, urlOf: () => URL | null): Mark | null {
+  const context = currentContext();
+  const url = context !== undefined && mayWrite(method) ? urlOf() : null;
+  if (context === undefined || url === null || currentCallees()?.(url, method)) return null;
+  if (context.kind === "unjoined")
+    return serviceAt(addressOf(url)) === undefined ? null : { context: NO_TRANSACTION, noteAnswer: () => undefined };
+  if (context.isClosed) return null;
+  const noteAnswer = (failure?: string): void => {
+    if (failure?.startsWith("INVALID_REQUEST ") && !context.isClosed) context.refuse(`${url.host} ${UNNAMED}`);
+  };
+  return { context: UNPROXIED, noteAnswer };
 }
 
 function refusingWrites(refuse: () => Error): Callees {

@@ -30,10 +30,16 @@ export const BAD_TICKET = responseOf(
 );
 
 export const PAST_PROXY_DETAIL =
-  "This call is made within a transaction, and has no ticket, so it would commit alone. Name this service in the caller's services or NEMCON_SERVICES, send the call to a --call port of the caller's sidecar, or give it the header Nemcon-Context: none.";
+  "This call is made within a transaction, and has no ticket, so it would commit alone. Name this service in the caller's services or NEMCON_SERVICES, send the call to a --call port of the caller's sidecar, or make it in outside.";
 
 /** For a request that writes, and has the context of a proxy's transaction without a ticket. */
 export const PAST_PROXY = responseOf(500, "INVALID_REQUEST", PAST_PROXY_DETAIL);
+
+export const UNMARKED_DETAIL =
+  "This service takes a write only with a ticket, or with the header Nemcon-Context: none. Name it in the caller's services, call it in outside, or open the route by the option plain or NEMCON_PLAIN.";
+
+/** For a request that writes, and says nothing of a transaction. */
+export const UNMARKED = responseOf(403, "INVALID_REQUEST", UNMARKED_DETAIL);
 
 /** For a call whose key would be ignored, while no other key keeps its transaction from being repeated. */
 export const KEY_WITHOUT_HOLDER = responseOf(

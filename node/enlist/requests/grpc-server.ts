@@ -9,6 +9,7 @@ import { BAD_TICKET, callerGone, type FailureResponse } from "../core/failure-re
 import { followsPlain, scopeFor } from "./middleware.ts";
 import { invalid } from "../options.ts";
 import { plainContext } from "../effects/plain-transactions.ts";
+import { refusalWithoutTicket } from "./unmarked.ts";
 import { failureAtEnd, ResponseVerdict } from "./verdict.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
 import type { RunningScope } from "../scope/scope.ts";
@@ -18,6 +19,7 @@ import {
   INTERNAL,
   INVALID_ARGUMENT,
   OK,
+  PERMISSION_DENIED,
   PUSHBACK_TRAILER,
   REPEAT_TRAILER,
   type GrpcMetadata,
@@ -47,8 +49,9 @@ interface ServerCall {
   sendStatus(status: GrpcStatus): void;
 }
 
-/** An interceptor covers a whole server, and probes must pass the option `required`. */
+/** An interceptor covers a whole server, and these calls write nothing. */
 const PROBES = /^\/grpc\.(health|reflection)\./;
+const CODES: Readonly<Record<number, number>> = { 400: INVALID_ARGUMENT, 403: PERMISSION_DENIED };
 const INTERCEPTED: ReadonlySet<unknown> = new Set<keyof ServerCall>(["start", "sendMessage", "sendStatus"]);
 
 export function grpcInterceptorOf(pool: EnlistedPool): GrpcInterceptor {
@@ -108,7 +111,12 @@ class ServedCall implements ServerCall {
   private admit(metadata: GrpcMetadata, proceed: () => void): void {
     const { pool, method, call } = this;
     const tickets = metadata.get(TICKET_HEADER);
-    if (tickets.length === 0 && (pool.options.required !== true || PROBES.test(method.path))) {
+    const isStream = method.requestStream || method.responseStream;
+    if (tickets.length === 0) {
+      const header = (name: string): string | undefined => metadata.get(name).join() || undefined;
+      const isExempt = isStream || PROBES.test(method.path);
+      const refused = isExempt ? null : refusalWithoutTicket(pool.options, method.path, header);
+      if (refused !== null) return call.sendStatus(statusOf(refused, metadata));
       this.context = followsPlain(pool) ? plainContext(pool.options) : undefined;
       return proceed();
     }
@@ -121,7 +129,7 @@ class ServedCall implements ServerCall {
     if (scope === null) return call.sendStatus(statusOf(BAD_TICKET, metadata));
     this.context = scope;
     this.held = new HeldAnswer(scope, call, metadata);
-    if (method.requestStream || method.responseStream)
+    if (isStream)
       return void scope.refuse(
         `${method.path} is a stream, and only unary calls can join a transaction. Call it in service.outside.`,
       );
@@ -190,7 +198,7 @@ function statusOf({ status, headers }: FailureResponse, request: GrpcMetadata): 
     if (name.startsWith("nemcon-")) metadata.set(name, value.trimEnd());
   if (details.startsWith("TICKET_REFUSED ") && request.get("grpc-previous-rpc-attempts").length > 0)
     metadata.set(REPEAT_TRAILER, "1");
-  return { code: status === BAD_TICKET.status ? INVALID_ARGUMENT : INTERNAL, details, metadata };
+  return { code: CODES[status] ?? INTERNAL, details, metadata };
 }
 
 function jsonOf(message: unknown = null): Buffer {

@@ -31,6 +31,7 @@ import { bindStream } from "../core/lazy-results.ts";
 import type { ReadOnlyCall } from "../core/read-only-call.ts";
 import { invalid } from "../options.ts";
 import { plainContext } from "../effects/plain-transactions.ts";
+import { refusalWithoutTicket } from "./unmarked.ts";
 import { failureAtEnd, ResponseVerdict } from "./verdict.ts";
 import type { EnlistedPool } from "../core/scope-ports.ts";
 import { ticketOrigin, type HeaderOf } from "../scope/origins.ts";
@@ -117,13 +118,9 @@ function serveKoa(served: Served, context: KoaContext, next: () => Promise<void>
   });
 }
 
-function lacksTicket(header: HeaderOf): boolean {
-  return header(HEADER) === undefined && isContextOfTransaction(header(CONTEXT));
-}
-
-/** @returns null: the request is no call that lacks its ticket, or the option `required` refuses it */
-function readOnlyCallOf({ options }: EnlistedPool, header: HeaderOf): ReadOnlyCall | null {
-  if (!lacksTicket(header) || options.required === true) return null;
+/** @returns null: the request is no call that lacks its ticket */
+function readOnlyCallOf(header: HeaderOf): ReadOnlyCall | null {
+  if (header(HEADER) !== undefined || !isContextOfTransaction(header(CONTEXT))) return null;
   return { kind: "unjoined", isOver: false, hasRefusedWrite: false };
 }
 
@@ -140,9 +137,9 @@ function serveReadOnly(call: ReadOnlyCall, { request, response }: NodeExchange, 
 }
 
 /** @returns the response to a request that would commit alone, or twice; null: it may run */
-function refusalOf({ keyed }: Served, method: string, header: HeaderOf): FailureResponse | null {
+function refusalOf({ pool, keyed }: Served, method: string, path: string, header: HeaderOf): FailureResponse | null {
   if (!mayWrite(method)) return null;
-  if (header(HEADER) === undefined) return lacksTicket(header) ? PAST_PROXY : null;
+  if (header(HEADER) === undefined) return refusalWithoutTicket(pool.options, path, header);
   if (HIDES_STATUS.test(String(header("content-type")))) return HIDDEN_STATUS;
   const ignoresKey = keyed !== null && header(KEY_HEADER) !== undefined;
   return ignoresKey && progressIn(header(CALL)).isKeyed !== true ? KEY_WITHOUT_HOLDER : null;
@@ -154,7 +151,7 @@ function ownTransactionOf(
   subject: object,
   { hasKey, hasTicket }: Readonly<Record<"hasKey" | "hasTicket", boolean>>,
 ): AnswerRequest | null {
-  if (hasTicket || pool.options.required === true) return null;
+  if (hasTicket) return null;
   if (keyed === null || !hasKey) return atomicRequestOf(pool, subject);
   return async (exchange) => {
     const answer = await keyed.answer(exchange);
@@ -172,20 +169,24 @@ function atomicRequestOf(pool: EnlistedPool, subject: object): AnswerRequest | n
   }
 }
 
+/** Express takes the prefix of a mounted router out of `url`. */
+function pathOf(request: IncomingMessage): string {
+  return String(propertyOf(request, "originalUrl") ?? request.url);
+}
+
 function serveNode(served: Served, exchange: NodeExchange, next: () => unknown): void {
   const { pool } = served;
   const { request, response } = exchange;
   const header = request.headers[HEADER];
-  const { required = false } = pool.options;
   const servePlain = (): void => void within(followsPlain(pool) ? plainRequest(pool, exchange) : undefined, next);
-  if (scopes.has(request) && (header !== undefined || !required)) return void within(scopes.get(request), next);
+  if (scopes.has(request)) return void within(scopes.get(request), next);
   const headerOf: HeaderOf = (name) => request.headers[name];
   // A handler that forwards its headers would accept for its own calls what only its caller has accepted.
   const accept = request.headers[ACCEPT]?.toString();
   if (accept !== undefined) delete request.headers[ACCEPT];
-  const refused = refusalOf(served, request.method ?? "", headerOf);
+  const refused = refusalOf(served, request.method ?? "", pathOf(request), headerOf);
   if (refused !== null) return void response.writeHead(refused.status, refused.headers).end(refused.body);
-  const call = readOnlyCallOf(pool, headerOf);
+  const call = readOnlyCallOf(headerOf);
   if (call !== null) return serveReadOnly(call, exchange, next);
   const hasKey = KEY_HEADER in request.headers && mayWrite(request.method ?? "");
   const own = ownTransactionOf(served, exchange.subject, { hasKey, hasTicket: header !== undefined });
@@ -193,7 +194,7 @@ function serveNode(served: Served, exchange: NodeExchange, next: () => unknown):
     return void serveOwnNode(own, exchange, next, servePlain).catch((thrown: unknown) =>
       response.destroy(thrown as Error),
     );
-  if (header === undefined && !required) return servePlain();
+  if (header === undefined) return servePlain();
   const scope = scopeFor(pool, header, headerOf);
   if (scope === null) return void response.writeHead(BAD_TICKET.status, BAD_TICKET.headers).end(BAD_TICKET.body);
   scopes.set(request, scope);
@@ -260,13 +261,13 @@ async function serveFetch(served: Served, context: FetchContext, next: () => Pro
       plain.served.finish();
     });
   };
-  if (scopes.has(context) && pool.options.required !== true) return awaitedWithin(scopes.get(context), next);
+  if (scopes.has(context)) return awaitedWithin(scopes.get(context), next);
   const headerOf: HeaderOf = (name) => request.headers.get(name) ?? undefined;
   const accept = request.headers.get(ACCEPT);
   if (accept !== null) request.headers.delete(ACCEPT);
-  const refused = refusalOf(served, request.method, headerOf);
+  const refused = refusalOf(served, request.method, new URL(request.url).pathname, headerOf);
   if (refused !== null) return replaceResponse(context, new Response(refused.body, refused));
-  const call = readOnlyCallOf(pool, headerOf);
+  const call = readOnlyCallOf(headerOf);
   if (call !== null) {
     await awaitedWithin(call, next);
     return call.hasRefusedWrite ? replaceResponse(context, new Response(PAST_PROXY.body, PAST_PROXY)) : undefined;
@@ -274,7 +275,7 @@ async function serveFetch(served: Served, context: FetchContext, next: () => Pro
   const hasKey = request.headers.has(KEY_HEADER) && mayWrite(request.method);
   const own = ownTransactionOf(served, context, { hasKey, hasTicket: header !== null });
   if (own !== null) return serveOwnFetch(own, context, next, servePlain);
-  if (header === null && pool.options.required !== true) return servePlain();
+  if (header === null) return servePlain();
   const outer = currentScope();
   if (header !== null && outer?.ticket === header && !outer.isClosed) return next();
   const scope = scopeFor(pool, header, headerOf);

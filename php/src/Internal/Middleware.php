@@ -7,6 +7,7 @@ namespace Nemcon\Laravel\Internal;
 use Closure;
 use Illuminate\Foundation\Http\Events\RequestHandled;
 use Illuminate\Http\Request;
+use Illuminate\Support\Str;
 use Nemcon\Laravel\Failure;
 use Nemcon\Laravel\Internal\Queues\HeldQueue;
 use Nemcon\Laravel\Internal\Sessions\AnswerMiddleware;
@@ -25,6 +26,9 @@ final class Middleware
     public const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
     private const HIDDEN_STATUS = "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this "
         . "middleware, so a failure would commit. Use unary calls of Connect's own protocol.";
+    private const UNMARKED = 'This service takes a write only with a ticket, or with the header Nemcon-Context: none. '
+        . "Name it in the caller's services, call it in outside, or open the route by the option plain or "
+        . 'NEMCON_PLAIN.';
 
     /** The last one, which the response names. */
     private ?Failure $failure = null;
@@ -36,7 +40,7 @@ final class Middleware
         $ticket = $request->header('Nemcon-Ticket');
         if ($ticket === null) {
             $isOfTransaction = preg_match('/^([0-9a-f]{32}|unproxied|readonly)$/D', Current::$context);
-            return $isOfTransaction ? $this->serveReadOnly($request, $next) : $next($request);
+            return $isOfTransaction ? $this->serveReadOnly($request, $next) : self::servePlain($request, $next);
         }
         $transaction = Run::transactionIn($ticket);
         $response = Log::during($transaction, fn () => $this->join($request, $next, $ticket));
@@ -121,6 +125,22 @@ final class Middleware
         $failed = $this->failed(500, new Failure($answer['reason'], $answer['detail']));
         $response->headers->set('Nemcon-Failure', $failed->headers->get('Nemcon-Failure'));
         return $answer['isOwn'] ? $response : $failed;
+    }
+
+    /** A write that says nothing of a transaction may have come from a client that its caller does not see. */
+    private static function servePlain(Request $request, Closure $next): Response
+    {
+        $open = Settings::items('plain') ?: (Settings::text('participant') === '' ? [] : ['/']);
+        if (
+            in_array($request->getRealMethod(), self::SAFE_METHODS, true)
+            || $request->header('Nemcon-Context') === 'none'
+            || Str::startsWith($request->getBaseUrl() . $request->getPathInfo(), $open)
+        ) {
+            return $next($request);
+        }
+        Log::error('A request was refused. ' . self::UNMARKED);
+        $headers = ['Nemcon-Failure' => 'INVALID_REQUEST ' . self::UNMARKED, 'Content-Type' => 'text/plain'];
+        return new Response(self::UNMARKED, 403, $headers);
     }
 
     /** A call with the context of a transaction gets its ticket from the caller's proxy, or may only read. */

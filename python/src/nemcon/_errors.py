@@ -102,8 +102,13 @@ def printable(text: str) -> str:
     return re.sub(r"[^ -~]", "?", text[:300]).strip()
 
 
+class UnmarkedWrite(NemconError):
+    """A request may write, and says nothing of a transaction."""
+
+
 def failure_response(failure: NemconError) -> tuple[HTTPStatus, list[tuple[str, str]], bytes]:
-    status = HTTPStatus.BAD_REQUEST if isinstance(failure, UnknownTicket) else HTTPStatus.INTERNAL_SERVER_ERROR
+    statuses = {UnknownTicket: HTTPStatus.BAD_REQUEST, UnmarkedWrite: HTTPStatus.FORBIDDEN}
+    status = next((each for kind, each in statuses.items() if isinstance(failure, kind)), HTTPStatus(500))
     text = printable(f"{failure.reason} {failure.detail}")
     headers = [(FAILURE_HEADER, text), ("Content-Type", "text/plain"), ("Content-Length", str(len(text)))]
     return status, headers, text.encode()

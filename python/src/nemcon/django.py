@@ -19,6 +19,7 @@ from django.http import HttpResponse, RawPostDataException
 
 from ._adapters import django_private as private
 from ._adapters.cannot_join import JOIN_EXPLICITLY, warn_cannot_join
+from ._adapters.django_caches import follow_caches
 from ._adapters.django_finished import close_response, mute_second_finished, send_finished
 from ._adapters.django_sessions import SessionKeeper
 from ._adapters.django_state import carried_state, note_plain_settings, plain_settings
@@ -112,18 +113,19 @@ class Middleware:
         if accept is not None:
             # Django caches this copy of META's headers.
             vars(request).pop("headers", None)
-        refusal = _middleware.early_refusal(self._source, request.method, _middleware.meta_header(request.META))
+        header = _middleware.meta_header(request.META)
+        refusal = _middleware.early_refusal(self._source, request.method, request.path, header)
         if refusal is not None:
             return sync_to_async(_response_of)(refusal) if self._is_async else _response_of(refusal)
         has_key = is_keyed(self._source, request.method, request.META.get("HTTP_IDEMPOTENCY_KEY"), ticket)
-        call = _middleware.read_only_call(_middleware.meta_header(request.META))
+        call = _middleware.read_only_call(header)
         if call is None and (has_key or is_atomic(self._source, request, ticket)):
             if self._is_async:
                 return self._own_async(request, has_key)
             if (response := self._own(request, has_key)) is not None:
                 return response
-        if not _middleware.is_plain(self._source, ticket):
-            scope = Scope(self._source, Caller.of(_middleware.meta_header(request.META), accept))
+        if ticket is not None:
+            scope = Scope(self._source, Caller.of(header, accept))
             return (self._joined_async if self._is_async else self._joined)(scope, request, ticket)
         if self._is_async:
             return self._plain_async(request, call)
@@ -514,6 +516,7 @@ def _enlisted() -> _AliasSource:
     for connection in connections.all(initialized_only=True):
         watch(connection)
     follow_threads()
+    follow_caches()
     mute_second_finished()
     return source
 

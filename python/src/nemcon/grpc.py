@@ -14,14 +14,18 @@ from ._calls.grpc_status import PUSHBACK_TRAILER, REPEAT_TRAILER, http_status_of
 from ._core.context import without_ticket
 from ._core.lazy import finished
 from ._errors import FAILURE_HEADER, PROBE_TICKET, TICKET_HEADER, NemconError, UnknownTicket, failure_response
-from ._requests.middleware import is_plain
+from ._requests.middleware import refusal_without_ticket
 from ._scope.caller import Caller
 from ._scope.scope import Scope
 
 __all__ = ["AioInterceptor", "Interceptor"]
 
-# An interceptor covers a whole server, and probes must pass the option `required`.
+# An interceptor covers a whole server, and these calls write nothing.
 PROBES = ("/grpc.health.", "/grpc.reflection.")
+CODES = {
+    HTTPStatus.BAD_REQUEST: grpc.StatusCode.INVALID_ARGUMENT,
+    HTTPStatus.FORBIDDEN: grpc.StatusCode.PERMISSION_DENIED,
+}
 
 
 class Interceptor(grpc.ServerInterceptor):  # type: ignore[misc]
@@ -111,11 +115,12 @@ class _ServedCall:
         if self._ticket == PROBE_TICKET:
             # A probe has no message, for which a unary handler would wait.
             return grpc.stream_unary_rpc_method_handler(self._refuse_probe)
-        joins = not is_plain(self._source, self._ticket) and not (
-            self._ticket is None and self._path.startswith(PROBES)
-        )
+        joins = self._ticket is not None
         if given.request_streaming or given.response_streaming:
             return grpc.stream_unary_rpc_method_handler(self._refuse_stream) if joins else given
+        is_exempt = self._path.startswith(PROBES)
+        if not is_exempt and (refusal := refusal_without_ticket(self._source, self._path, self._metadata.get)):
+            return grpc.stream_unary_rpc_method_handler(lambda _, context: self._abort(context, refusal))
         if inspect.iscoroutinefunction(given.unary_unary):
             serve = self._joined_async if joins else self._plain_async
         else:
@@ -183,8 +188,7 @@ class _ServedCall:
         if failure.reason == "TICKET_REFUSED" and "grpc-previous-rpc-attempts" in self._metadata:
             trailers.append((REPEAT_TRAILER, "1"))
         context.set_trailing_metadata(tuple(trailers))
-        code = grpc.StatusCode.INVALID_ARGUMENT if status == HTTPStatus.BAD_REQUEST else grpc.StatusCode.INTERNAL
-        return context.abort(code, text.decode())
+        return context.abort(CODES.get(status, grpc.StatusCode.INTERNAL), text.decode())
 
 
 def _trailers_of(scope: Scope) -> list[tuple[str, str]]:

@@ -66,7 +66,7 @@ _tasks: set[asyncio.Future[None]] = set()
 def enlist(
     engine: Engine | AsyncEngine,
     *,
-    required: bool = False,
+    plain: bool | Sequence[str] | None = None,
     strict: bool = False,
     isolation: Isolation | None = None,
     independent_calls: bool = False,
@@ -83,7 +83,7 @@ def enlist(
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
     options = Options(
-        required,
+        plain,
         strict,
         isolation,
         independent_calls,
@@ -165,6 +165,7 @@ class Service(BlockingService):
         work: Callable[[Transaction], Awaitable[T]],
         *,
         key: str | None = NOT_GIVEN,
+        fingerprint: str | None = None,
         attempts: int = 1,
         timeout_s: float = 30.0,
         shared: Sequence[str] = (),
@@ -174,11 +175,24 @@ class Service(BlockingService):
             await scope.source.run_from_coroutine(await_ended_request)
         bridge, most = Bridge(), Attempts.given(attempts)
         return await bridge.run(
-            lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, most, given_key(key), shared=shared)
+            lambda: transact_own(
+                self._source,
+                _scoped(bridge, work),
+                timeout_s,
+                most,
+                given_key(key),
+                shared=shared,
+                fingerprint=fingerprint,
+            )
         )
 
     async def atomic_async[T](
-        self, work: Callable[[], Awaitable[T]], *, attempts: int = 1, timeout_s: float = 30.0, shared: Sequence[str] = ()
+        self,
+        work: Callable[[], Awaitable[T]],
+        *,
+        attempts: int = 1,
+        timeout_s: float = 30.0,
+        shared: Sequence[str] = (),
     ) -> T:
         scope = scope_to_join()
         if scope is None:

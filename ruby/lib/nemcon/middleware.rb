@@ -10,6 +10,8 @@ module Nemcon
     HIDES_STATUS = %r{\Aapplication/(grpc|connect\+)}i
     HIDDEN_STATUS = "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this middleware, so a " \
                     "failure would commit. Use unary calls of Connect's own protocol."
+    UNMARKED = "This service takes a write only with a ticket, or with the header Nemcon-Context: none. Name it in " \
+               "the caller's services, call it in outside, or open the route by the option plain or NEMCON_PLAIN."
 
     def self.bypassed_proxy
       Failure.new("INVALID_REQUEST",
@@ -31,11 +33,26 @@ module Nemcon
       transaction = Run.transaction_in(env["HTTP_NEMCON_TICKET"])
       request = Request.new(context, exchange: env["nemcon.exchange"], transaction: transaction)
       return request.serve { join(request, env) } if env.key?("HTTP_NEMCON_TICKET")
+      return serve_read_only(request, env) if request.context.b.match?(TRANSACTION_CONTEXT)
 
-      request.context.b.match?(TRANSACTION_CONTEXT) ? serve_read_only(request, env) : serve_plain(request, env)
+      unmarked_write?(env) ? refuse_unmarked : serve_plain(request, env)
     end
 
     private
+
+    # Such a request may have come from a client that its caller does not see.
+    def unmarked_write?(env)
+      return false if SAFE_METHODS.include?(env["REQUEST_METHOD"]) || env["HTTP_NEMCON_CONTEXT"] == Request::NO_CONTEXT
+
+      !Rails.configuration.nemcon.open?("#{env["SCRIPT_NAME"]}#{env["PATH_INFO"]}")
+    end
+
+    def refuse_unmarked
+      minute = Time.now.to_i / 60
+      Log.error("A request was refused. #{UNMARKED}", nil) unless @minute_of_warning == minute
+      @minute_of_warning = minute
+      [403, { "nemcon-failure" => "INVALID_REQUEST #{UNMARKED}", "content-type" => "text/plain" }, [UNMARKED]]
+    end
 
     # A call with the context of a transaction gets its ticket from the caller's proxy. Without one it may only read.
     def serve_read_only(request, env)

@@ -2,7 +2,7 @@
 
 module Nemcon
   # The settings in `config.nemcon`. The README describes them.
-  Settings = Struct.new(:independent_databases, :one_snapshot, :participant, :services, :no_probe, :url,
+  Settings = Struct.new(:independent_databases, :one_snapshot, :participant, :services, :no_probe, :plain, :url,
                         :tls_authority, :tls_certificate, :tls_key, :caller_token, :plaintext, keyword_init: true)
 
   # Each setting that all stacks have defaults to its environment variable.
@@ -14,6 +14,12 @@ module Nemcon
 
     # Gems such as dotenv set variables after this one has loaded.
     def given(name) = self[name] || ENV.fetch("NEMCON_#{name.upcase}", nil)
+
+    # Whether the route takes a write that says nothing of a transaction.
+    def open?(path)
+      prefixes = Settings.list(given(:plain))
+      prefixes.empty? ? given(:participant).present? : path.b.start_with?(*prefixes.map(&:b))
+    end
 
     # The token is a secret.
     def inspect = to_h.except(:caller_token).inspect

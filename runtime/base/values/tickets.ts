@@ -6,6 +6,9 @@ import { unpackResults } from "./packed.ts";
 import type { OperationResult, TicketOperation } from "./values.ts";
 
 export const TICKET_HEADER = "Nemcon-Ticket";
+export const CONTEXT_HEADER = "Nemcon-Context";
+/** The context of a request without a transaction, and of a background job. */
+export const NO_TRANSACTION = "none";
 
 const TICKET = /^([\w.-]+)~[\w-]{22}$/;
 const SECRETS = /(?<=\.[0-9a-z]{8}(?:-[0-9a-z]{8})?)(?:~|%7[Ee])[\w-]{22}/g;

@@ -9,6 +9,7 @@ import { Hono, type Handler as HonoHandler } from "hono";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { currentContext, currentScope, withoutContext, type WorkContext } from "../../../node/enlist/core/context.ts";
 import { failureResponse } from "../../../node/enlist/core/failure-response.ts";
+import type { EnlistOptions } from "../../../node/enlist/options.ts";
 import { middlewareOf } from "../../../node/enlist/requests/middleware.ts";
 import { isStray } from "../../../node/enlist/core/strict.ts";
 import { NemconError } from "../../../runtime/base/errors/index.ts";
@@ -221,16 +222,31 @@ test.for([
   },
 );
 
-test("no handler runs for a bad ticket, without a required one, or under an unknown framework", async () => {
-  const { send, middleware } = await served({ required: true });
-  const hono = underHono((context) => context.text("ran"), { required: true });
-  for (const [ticket, status] of [
-    [null, 400],
-    ["bad", 400],
-  ] as const) {
-    const wanted = { status, body: saying("TICKET_REFUSED") };
-    expect([await send((response) => response.end(), ticket), await hono.send(ticket)]).toMatchObject([wanted, wanted]);
-  }
+test.for<[EnlistOptions, string, Record<string, string>, number]>([
+  [{}, "/admin", {}, 403],
+  [{}, "/admin", { "nemcon-context": "none" }, 200],
+  [{}, "/admin", { "nemcon-context": "other" }, 403],
+  [{ participant: "shop" }, "/admin", {}, 200],
+  [{ participant: "shop", plain: false }, "/admin", {}, 403],
+  [{ plain: true }, "/admin", {}, 200],
+  [{ plain: true }, "/admin", { "nemcon-context": "unproxied" }, 500],
+  [{ plain: ["/admin"] }, "/admin/users", {}, 200],
+  [{ plain: ["/admin"] }, "/reserve?/admin", {}, 403],
+])("with %j, a POST to %s with %j and no ticket gets %d", async ([options, path, headers, status]) => {
+  watchWarnings();
+  const middleware = middlewareOf(recordingPool(options).pool);
+  const url = await serveHttp((request, response) => middleware(request, response, () => response.end()));
+  const hono = new Hono().use(middleware).all("*", (context) => context.text(""));
+  const init = { method: "POST", headers };
+  const answers = [await fetch(url + path, init), await hono.request(path, init), await fetch(url + path)];
+  expect(answers.map((each) => each.status)).toEqual([status, status, 200]);
+});
+
+test("no handler runs for a bad ticket, or under an unknown framework", async () => {
+  const { send, middleware } = await served();
+  const hono = underHono((context) => context.text("ran"));
+  const wanted = { status: 400, body: saying("TICKET_REFUSED") };
+  expect([await send((response) => response.end(), "bad"), await hono.send("bad")]).toMatchObject([wanted, wanted]);
   expect(() => middleware({ req: {} }, String)).toThrow("The middleware takes");
   expect(() => middleware({ req: { raw: {} } }, {})).toThrow("The middleware takes");
 });

@@ -18,7 +18,10 @@ test("each option takes only its own values, or undefined", () => {
     isolation: [["serializable"], ["sloppy"]],
     guard: flag,
     rollbackIf: [[String], [true]],
-    required: flag,
+    plain: [
+      [true, false, ["/admin"]],
+      ["/admin", ["admin"]],
+    ],
     strict: flag,
     independentCalls: flag,
     waitMs: [

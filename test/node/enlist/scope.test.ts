@@ -33,7 +33,7 @@ test("work that returns is prepared, and work that throws is rolled back before 
 test("no work runs if its part can't join, and no value returns if it can't prepare", async () => {
   const work = vi.fn<() => void>();
   await expect(serviceOf({ ...recordingPool().pool, openRoute: refuse }).join(TICKET, work)).rejects.toThrow("no");
-  await expect(request({ required: true }).service.join(null, work)).rejects.toThrow("no ticket");
+  await expect(request({ plain: false }).service.join(null, work)).rejects.toThrow("no ticket");
   expect(work).not.toHaveBeenCalled();
   await expect(request({}, { end: refuse }).service.join(TICKET, work)).rejects.toThrow("no");
 });

@@ -1,4 +1,4 @@
-import { describeDefaults } from "../../contract/defaults.ts";
+import { CLOSED, describeDefaults, PARTLY_OPEN } from "../../contract/defaults.ts";
 import { FRAMEWORKS, startApplication } from "../../support/frameworks/launch.ts";
 
 const ONE_SNAPSHOT = {
@@ -8,6 +8,7 @@ const ONE_SNAPSHOT = {
 
 for (const framework of FRAMEWORKS)
   describeDefaults(framework, (database, sidecar) => {
-    const start = (files = {}) => startApplication(framework, database, sidecar, { files });
-    return Promise.all([start(), start(ONE_SNAPSHOT[framework])]);
+    const start = (env: object, files = {}) =>
+      startApplication(framework, database, sidecar, { env: { ...env }, files });
+    return Promise.all([start(CLOSED), start(PARTLY_OPEN, ONE_SNAPSHOT[framework])]);
   });

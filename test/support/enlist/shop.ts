@@ -45,7 +45,7 @@ export function endingWithTest(end: () => Promise<unknown>): () => Socket {
 function enlisting(url: string, calling: ReturnType<typeof carelessCaller>) {
   return (options: EnlistOptions = {}, config: PoolConfig = {}) => {
     const pool: Pool = new Pool({ connectionString: url, stream: endingWithTest(() => pool.end()), ...config });
-    const service = enlist(pool, { ...PATIENT, ...options });
+    const service = enlist(pool, { ...PATIENT, plain: true, ...options });
     const put = async (id: string, db: Pool | PoolClient = pool) =>
       void (await db.query("INSERT INTO item VALUES ($1)", [id]));
     const value = async (query: string, db: Pool | PoolClient = pool): Promise<unknown> =>

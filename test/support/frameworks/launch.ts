@@ -106,7 +106,7 @@ export interface Application extends Puppet {
 }
 
 export interface Additions {
-  readonly env?: Readonly<Record<string, string>>;
+  readonly env?: Readonly<Record<string, string | undefined>>;
   /** Files for the application's folder. Rails loads them as usual, and Laravel those in `config/` and `routes/`. */
   readonly files?: Readonly<Record<string, string>>;
 }

@@ -8,7 +8,7 @@ import { createRequire } from "node:module";
 
 import { propertyOf } from "../../properties.ts";
 import { memberAt } from "../../packages/members.ts";
-import { isCallToNemcon, type CurrentCallees } from "../ports.ts";
+import { isCallToNemcon, type CurrentCallees, type MarkOf } from "../ports.ts";
 import { currentContext, withoutContext } from "../../core/context.ts";
 import { OutgoingCall, type ChannelCall } from "./client.ts";
 
@@ -25,18 +25,18 @@ const REQUIRED = "tracing:module.require:end";
 let onRequired: ((message: unknown) => void) | null = null;
 
 /** Covers the copies that Node has loaded or will load. A bundled copy has to come by the option `grpc`. */
-export function interceptGrpc(currentCallees: CurrentCallees): void {
+export function interceptGrpc(currentCallees: CurrentCallees, markOf: MarkOf): void {
   for (const [file, loaded] of Object.entries(createRequire(process.execPath).cache))
-    if (ENTRY_FILE.test(file)) interceptChannels(propertyOf(loaded?.exports, "Channel"), currentCallees);
+    if (ENTRY_FILE.test(file)) interceptChannels(propertyOf(loaded?.exports, "Channel"), currentCallees, markOf);
   if (onRequired !== null) unsubscribe(REQUIRED, onRequired);
   onRequired = (message) => {
     if (propertyOf(message, "id") === "./channel" && ENTRY_FILE.test(String(propertyOf(message, "parentFilename"))))
-      interceptChannels(memberAt(message, "result.ChannelImplementation"), currentCallees);
+      interceptChannels(memberAt(message, "result.ChannelImplementation"), currentCallees, markOf);
   };
   subscribe(REQUIRED, onRequired);
 }
 
-export function interceptChannels(channelClass: unknown, currentCallees: CurrentCallees): void {
+export function interceptChannels(channelClass: unknown, currentCallees: CurrentCallees, markOf: MarkOf): void {
   if (typeof channelClass !== "function") return;
   const channels = channelClass.prototype as Channel;
   if (INTERCEPTED in channels) return;
@@ -51,7 +51,8 @@ export function interceptChannels(channelClass: unknown, currentCallees: Current
       const callee = callees?.(url, "POST");
       if (callee) return new OutgoingCall(create, { callee, name: url.href });
     }
-    return new OutgoingCall(create, { callee: null, name: `grpc://${urls[0]?.host ?? ""}${path}` });
+    const mark = urls.map((url) => markOf("POST", () => url)).find((each) => each !== null);
+    return new OutgoingCall(create, { callee: null, mark, name: `grpc://${urls[0]?.host ?? ""}${path}` });
   };
   // Calls that wait for a connection continue in the context that has opened it, which must not be a scope.
   channels.getConnectivityState = function (connects) {

@@ -6,14 +6,17 @@
 import {
   ACCEPT_HEADER,
   answerOf,
+  CONTEXT_HEADER,
   FailedCall,
+  FAILURE_HEADER,
   isFailedCall,
   isProof,
   PROBE,
   TICKET_HEADER,
   type CallAnswer,
 } from "../../../../runtime/base/values/index.ts";
-import type { Callee, OnAnswer } from "../ports.ts";
+import { AFTER_COMMIT, type Callee, type Mark, type OnAnswer } from "../ports.ts";
+import { takesMark } from "../marks.ts";
 import { currentContext, withoutContext, within } from "../../core/context.ts";
 import {
   CANCELLED,
@@ -48,6 +51,7 @@ export interface ChannelCall {
 interface CallTarget {
   /** null: the call goes to another service, and only keeps its context apart from that of the connection. */
   readonly callee: Callee | null;
+  readonly mark?: Mark | undefined;
   readonly name: string;
 }
 
@@ -72,14 +76,15 @@ export class OutgoingCall implements ChannelCall {
 
   start(metadata: GrpcMetadata, listener: CallListener): void {
     const { context } = this;
-    const { callee } = this.target;
+    const { callee, mark } = this.target;
     const bound: CallListener = {
       onReceiveMetadata: (received) => within(context, () => listener.onReceiveMetadata(received)),
       onReceiveMessage: (message) => within(context, () => listener.onReceiveMessage(message)),
       onReceiveStatus: (status) => within(context, () => listener.onReceiveStatus(status)),
     };
     const [ticket] = metadata.get(TICKET_HEADER);
-    if (callee === null || callee.isInvited(ticket)) this.send(metadata, bound);
+    if (mark && takesMark(ticket, metadata.get(CONTEXT_HEADER)[0])) this.sendMarked(mark, metadata.clone(), bound);
+    else if (callee === null || callee.isInvited(ticket)) this.send(metadata, bound);
     // The application may use the same metadata for other calls.
     else void this.sendWithTicket(callee, metadata.clone(), bound);
   }
@@ -133,6 +138,15 @@ export class OutgoingCall implements ChannelCall {
     });
   }
 
+  private sendMarked(mark: Mark, metadata: GrpcMetadata, listener: CallListener): void {
+    metadata.set(CONTEXT_HEADER, mark.context);
+    const onReceiveStatus = (status: GrpcStatus): void => {
+      mark.noteAnswer(status.metadata?.get(FAILURE_HEADER).join());
+      listener.onReceiveStatus(status);
+    };
+    this.send(metadata, { ...listener, onReceiveStatus });
+  }
+
   /** A server without the interceptor runs no unary handler either, since the call ends without a message. */
   private probe(given: GrpcMetadata): Promise<GrpcStatus> {
     const metadata = given.clone();
@@ -172,7 +186,7 @@ export class OutgoingCall implements ChannelCall {
         },
         send: async (own, onAnswer) => {
           if (own === null) metadata.remove(TICKET_HEADER);
-          for (const [header, value] of Object.entries(own ?? {})) metadata.set(header, value);
+          for (const [header, value] of Object.entries(own ?? AFTER_COMMIT)) metadata.set(header, value);
           this.send(metadata, { ...listener, onReceiveStatus: answer.resolve });
           checkStatus(name, await answer.promise, onAnswer);
         },

@@ -23,6 +23,7 @@ export const PUSHBACK_TRAILER = "grpc-retry-pushback-ms";
 export const OK = 0;
 export const CANCELLED = 1;
 export const INVALID_ARGUMENT = 3;
+export const PERMISSION_DENIED = 7;
 export const INTERNAL = 13;
 export const UNAVAILABLE = 14;
 

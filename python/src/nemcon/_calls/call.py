@@ -27,6 +27,8 @@ from .answer import Answer, no_answer
 # A timeout of 0 would make a socket non-blocking.
 SHORTEST_S = 0.001
 
+MARKS = ("nemcon-context", b"nemcon-context")
+
 Headers = list[tuple[Any, Any]]
 
 
@@ -187,7 +189,8 @@ class Call:
         dropped = (*names, *OF_BODY) if self._is_probing else names
         kept = [(name, value) for name, value in given if name.lower() not in (*dropped, *map(str.encode, dropped))]
         if self._branch is None:
-            return kept
+            # It has waited for the commit.
+            return [*(each for each in kept if each[0].lower() not in MARKS), ("nemcon-context", "none")]
         if self._is_probing:
             return [*kept, (names[0], PROBE_TICKET)]
         return [*kept, *zip(names, (self._ticket, self._scope.progress.next_call()), strict=True)]

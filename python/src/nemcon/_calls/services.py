@@ -33,19 +33,19 @@ def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call |
     """Returns None unless the request needs a ticket. Raises a refusal."""
     run, here = current_run(), place.get()
     called = address_of(url) if is_in_transaction() else None
-    if isinstance(here, ReadOnlyCall) and may_write(method) and called and _service_at(called):
+    if isinstance(here, ReadOnlyCall) and may_write(method) and called and service_at(called):
         raise here.refuse_write()
     if run is None or called is None:
         return None
     scope = run if isinstance(run, Scope) else None
-    given = _by_name(headers)
+    given = by_name(headers)
     name = f"{method} {called}".strip()
     writes = may_write(method)
     if _is_invited(given.get(TICKET_HEADER.lower()), scope):
         if scope is not None:
             scope.calls.may_have_written |= writes
         return None
-    service = _service_at(called)
+    service = service_at(called)
     if service is not None and scope is not None:
         return Call(scope, service, name, writes, _checked_accept(scope, given))
     if writes:
@@ -63,7 +63,7 @@ def text_of(value: object) -> str:
     return value.decode("latin-1") if isinstance(value, bytes) else str(value)
 
 
-def _by_name(headers: Iterable[tuple[Any, Any]]) -> dict[str, str]:
+def by_name(headers: Iterable[tuple[Any, Any]]) -> dict[str, str]:
     values: dict[str, list[str]] = {}
     for name, value in headers:
         values.setdefault(text_of(name).lower(), []).append(text_of(value))
@@ -92,6 +92,6 @@ def _is_invited(ticket: str | None, scope: Scope | None) -> bool:
     return ticket != scope.join.ticket and (transaction == scope.transaction_id or transaction in running)
 
 
-def _service_at(called: Address) -> NamedService | None:
+def service_at(called: Address) -> NamedService | None:
     matches = [address for address in list(named_services) if address.covers(called)]
     return named_services[max(matches, key=lambda address: len(address.path))] if matches else None

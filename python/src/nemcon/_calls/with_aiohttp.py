@@ -5,6 +5,7 @@ from typing import Any
 
 from aiohttp import BaseConnector
 
+from .marks import CONTEXT_HEADER, mark_of
 from .services import call_to
 
 
@@ -16,6 +17,8 @@ def intercept() -> None:
     async def connect(connector: Any, req: Any, *args: Any, **kwargs: Any) -> Any:
         if call := call_to(req.method, str(req.url), req.headers.items()):
             await call.refuse_async("it was sent by aiohttp. Use httpx.")
+        if mark := mark_of(req.method, str(req.url), req.headers.items()):
+            req.headers[CONTEXT_HEADER] = mark
         return await plain(connector, req, *args, **kwargs)
 
     connectors.connect = connect

@@ -10,13 +10,13 @@ import grpc
 from grpc import _channel
 from grpc.aio import _channel as _aio_channel
 
-from .._core.context import bind, within, without_context
+from .._core.context import bind, place, within, without_context
 from .._core.patch import require_members
 from .._errors import FAILURE_HEADER
 from .answer import Answer
 from .call import Call
 from .grpc_status import REPEAT_TRAILER, http_status_of
-from .call import Call
+from .marks import CONTEXT_HEADER, mark_of
 from .services import call_to, is_in_transaction
 
 TESTED = "1.86"
@@ -47,11 +47,14 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any], instead:
 
     @functools.wraps(plain)
     def patched(method: Any, *args: Any, **options: Any) -> Any:
-        if not is_in_transaction():
+        if place.get() is None:
             return plain(method, *args, **options)
         options.update(
             zip(("timeout", "metadata", "credentials", "wait_for_ready", "compression"), args[1:], strict=False)
         )
+        options = _marked(method, options)
+        if not is_in_transaction():
+            return plain(method, *args[:1], **options)
         return in_transaction(method, options, lambda own, given: (instead or plain)(own, *args[:1], **given))
 
     setattr(methods, name, patched)
@@ -60,17 +63,27 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any], instead:
 Invoke = Callable[[Any, dict[str, Any]], Any]
 
 
-def _call_of(method: Any, metadata: Any) -> Call | None:
+def _urls_of(method: Any) -> list[str]:
     """A target is `host:port`, which may follow `dns:` or `dns://server/`, or `ipv4:` with a list of addresses."""
     if hasattr(method, "_target"):
         target = method._target
     else:
         require_members("grpcio", TESTED, {"MultiCallable._channel.target": method})
         target = method._channel.target
-    for address in re.sub(r"^(\w+://[^/]*/|(dns|ipv4|ipv6):)", "", target.decode()).split(","):
-        if call := call_to("", f"grpc://{address}{method._method.decode()}", metadata or ()):
-            return call
-    return None
+    addresses = re.sub(r"^(\w+://[^/]*/|(dns|ipv4|ipv6):)", "", target.decode()).split(",")
+    return [f"grpc://{address}{method._method.decode()}" for address in addresses]
+
+
+def _call_of(method: Any, metadata: Any) -> Call | None:
+    return next(filter(None, (call_to("", url, metadata or ()) for url in _urls_of(method))), None)
+
+
+def _marked(method: Any, options: dict[str, Any]) -> dict[str, Any]:
+    given = tuple(options.get("metadata") or ())
+    mark = next(filter(None, (mark_of("", url, given) for url in _urls_of(method))), None)
+    if mark is None:
+        return options
+    return {**options, "metadata": (*(each for each in given if each[0] != CONTEXT_HEADER), (CONTEXT_HEADER, mark))}
 
 
 def _as_stream(method: Any, kind: Any) -> Any:

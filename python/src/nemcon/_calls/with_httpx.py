@@ -4,8 +4,10 @@ import copy
 import functools
 from typing import Any
 
+from .._errors import FAILURE_HEADER
 from .answer import Answer, http_answer
 from .call import Call
+from .marks import CONTEXT_HEADER, mark_of, note_answer
 from .services import call_to
 
 
@@ -21,7 +23,8 @@ def _intercept_sync(httpx: Any) -> None:
     def handle(transport: Any, request: Any) -> Any:
         call = _call_of(request)
         if call is None:
-            return plain(transport, request)
+            marked, mark = _marked(request)
+            return _noted(mark, plain(transport, marked))
 
         def probe() -> Any:
             response = plain(transport, _with_ticket(request, call, httpx.ByteStream(b"")))
@@ -39,7 +42,8 @@ def _intercept_async(httpx: Any) -> None:
     async def handle(transport: Any, request: Any) -> Any:
         call = _call_of(request)
         if call is None:
-            return await plain(transport, request)
+            marked, mark = _marked(request)
+            return _noted(mark, await plain(transport, marked))
 
         async def send() -> tuple[Any, Answer]:
             response = await plain(transport, _with_ticket(request, call))
@@ -56,6 +60,20 @@ def _intercept_async(httpx: Any) -> None:
 
 def _call_of(request: Any) -> Call | None:
     return call_to(request.method, str(request.url), request.headers.raw)
+
+
+def _marked(request: Any) -> tuple[Any, str | None]:
+    mark = mark_of(request.method, str(request.url), request.headers.raw)
+    if mark is not None:
+        request = copy.copy(request)
+        request.headers = request.headers.copy()
+        request.headers[CONTEXT_HEADER] = mark
+    return request, mark
+
+
+def _noted(mark: str | None, response: Any) -> Any:
+    note_answer(mark, response.headers.get(FAILURE_HEADER))
+    return response
 
 
 def _read(httpx: Any, response: Any, body: bytes) -> Any:

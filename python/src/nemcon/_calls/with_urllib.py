@@ -7,15 +7,17 @@ from typing import Any
 from urllib.request import AbstractHTTPHandler
 
 from .._core.client import _opener
-from .._core.context import without_context
+from .._core.context import place, without_context
+from .._errors import FAILURE_HEADER
 from .addresses import url_of
 from .answer import http_answer
-from .services import call_to, is_in_transaction
+from .marks import CONTEXT_HEADER, mark_of, note_answer
+from .services import call_to
 
 
 def intercept() -> None:
     _carry_tickets(AbstractHTTPHandler)
-    _refuse_others(HTTPConnection)
+    _watch_connections(HTTPConnection)
 
 
 def _carry_tickets(handlers: Any) -> None:
@@ -47,28 +49,40 @@ def _carry_tickets(handlers: Any) -> None:
     handlers.do_open = do_open
 
 
-def _refuse_others(connections: Any) -> None:
-    plain = connections.endheaders
+def _watch_connections(connections: Any) -> None:
+    """urllib3 and requests pass here too."""
+    plain, plain_response = connections.endheaders, connections.getresponse
 
     @functools.wraps(plain)
     def endheaders(connection: Any, *args: Any, **kwargs: Any) -> None:
-        if is_in_transaction() and connection._buffer:
-            _check_request(connection)
+        connection._nemcon_mark = _check_request(connection) if place.get() and connection._buffer else None
         plain(connection, *args, **kwargs)
 
-    connections.endheaders = endheaders
+    @functools.wraps(plain_response)
+    def getresponse(connection: Any) -> Any:
+        response = plain_response(connection)
+        note_answer(getattr(connection, "_nemcon_mark", None), response.getheader(FAILURE_HEADER))
+        return response
+
+    connections.endheaders, connections.getresponse = endheaders, getresponse
 
 
-def _check_request(connection: Any) -> None:
+def _check_request(connection: Any) -> str | None:
+    """Returns the mark that it has given the request."""
     first, *lines = (line.decode("latin-1") for line in connection._buffer)
     method, path, *_ = first.split(" ")
     scheme = "https" if connection.default_port == HTTPS_PORT else "http"
     url = url_of(scheme, connection._tunnel_host or connection.host, connection._tunnel_port or connection.port, path)
+    headers = [line.partition(": ")[::2] for line in lines]
     try:
-        if call := call_to(method, url, [line.partition(": ")[::2] for line in lines]):
+        if call := call_to(method, url, headers):
             call.refuse("it was sent by http.client. Use requests, httpx or urllib, or pass a ticket with invite.")
     except BaseException:
         # The connection's next request would send these headers first.
         connection._buffer.clear()
         connection.close()
         raise
+    if mark := mark_of(method, url, headers):
+        kept = [line for line in connection._buffer if not line.lower().startswith(f"{CONTEXT_HEADER}:".encode())]
+        connection._buffer[:] = [*kept, f"{CONTEXT_HEADER}: {mark}".encode()]
+    return mark

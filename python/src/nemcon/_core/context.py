@@ -97,7 +97,7 @@ class ReadOnlyCall:
             "INVALID_REQUEST",
             "This call is made within a transaction, and has no ticket, so it would commit alone. "
             "Name this service in the caller's services or NEMCON_SERVICES, send the call to a --call port of the "
-            "caller's sidecar, or give it the header Nemcon-Context: none.",
+            "caller's sidecar, or make it in outside.",
         )
         return self.refusal
 

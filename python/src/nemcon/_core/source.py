@@ -6,7 +6,7 @@ import os
 import threading
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from dataclasses import dataclass
 from typing import Any, Literal
@@ -35,7 +35,7 @@ OTHER_COORDINATOR = (
 
 @dataclass(frozen=True)
 class Options:
-    required: bool = False
+    plain: bool | Sequence[str] | None = None
     strict: bool = False
     isolation: Isolation | None = None
     independent_calls: bool = False
@@ -56,6 +56,10 @@ class Options:
             count = getattr(self, name)
             if count is not None and (type(count) is not int or count < 1):
                 raise NemconError("INVALID_REQUEST", f"{name} must be a whole number above 0, not {count!r}.")
+        if not isinstance(self.plain, bool | None) and not (
+            isinstance(self.plain, list | tuple) and all(str(each).startswith("/") for each in self.plain)
+        ):
+            raise NemconError("INVALID_REQUEST", 'plain must be True, False, or a list of prefixes such as ["/admin"].')
         if self.isolation not in (None, *LEVELS[1:]):
             raise NemconError("INVALID_REQUEST", f"isolation must be one of {LEVELS[1:]}, not {self.isolation!r}.")
         if not isinstance(self.idempotency, Idempotency | None):
@@ -147,6 +151,13 @@ class Source(ABC):
     @property
     def url(self) -> str | None:
         return self.options.url or os.environ.get("NEMCON_URL")
+
+    def is_open(self, path: str) -> bool:
+        """Whether the route takes a write that says nothing of a transaction."""
+        chosen = self.options.plain
+        if chosen is None:
+            chosen = os.environ.get("NEMCON_PLAIN", "").replace(",", " ").split() or bool(self.participant)
+        return chosen if isinstance(chosen, bool) else path.startswith(tuple(chosen))
 
     @property
     def can_share(self) -> bool:

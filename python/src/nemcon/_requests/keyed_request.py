@@ -62,7 +62,7 @@ def _with_length(status: int, headers: list[tuple[str, str]], body: bytes) -> An
 def is_keyed(source: Source, method: str, header: str | None, ticket: str | None) -> bool:
     if source.options.idempotency is None or header is None or not may_write(method):
         return False
-    return ticket is None and not source.options.required
+    return ticket is None
 
 
 class KeyedRequest:
@@ -116,7 +116,7 @@ class KeyedRequest:
 
 def is_atomic(source: Source, request: Any, ticket: str | None) -> bool:
     options = source.options.atomic_requests
-    return options is not None and ticket is None and not source.options.required and options.when(request)
+    return options is not None and ticket is None and options.when(request)
 
 
 def answer_atomically(source: Source, handle: Callable[[Scope, str], Answer]) -> Answer:
@@ -126,9 +126,7 @@ def answer_atomically(source: Source, handle: Callable[[Scope, str], Answer]) ->
     run = _Run("", handle, current_exchange().for_middleware())
     try:
         with suppress(_RolledBack), without_context():
-            transact_own(
-                source, run.work, options.timeout_s, ONCE, shared=options.shared, exchange=run.exchange
-            )
+            transact_own(source, run.work, options.timeout_s, ONCE, shared=options.shared, exchange=run.exchange)
     except NemconError as error:
         return run.refusal_for(error).answer
     return run.answer

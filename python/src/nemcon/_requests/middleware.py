@@ -13,7 +13,8 @@ from .._core.context import ReadOnlyCall, sharing_transactions, without_context,
 from .._core.lazy import evaluated, finished
 from .._core.source import Source
 from .._core.statuses import may_write
-from .._errors import FAILURE_HEADER, PROBE_TICKET, NemconError, UnknownTicket, failure_response
+from .._core.warnings import warn
+from .._errors import FAILURE_HEADER, PROBE_TICKET, NemconError, UnknownTicket, UnmarkedWrite, failure_response
 from .._gate.progress import progress_in
 from .._scope.caller import Caller
 from .._scope.scope import Scope
@@ -32,6 +33,10 @@ HIDDEN_STATUS = (
     "The status of gRPC, gRPC-Web or a stream of Connect can't be read by this middleware, so a failure would commit. "
     "Use unary calls of Connect's own protocol, or a server of grpcio."
 )
+UNMARKED = (
+    "This service takes a write only with a ticket, or with the header Nemcon-Context: none. "
+    "Name it in the caller's services, call it in outside, or open the route by the option plain or NEMCON_PLAIN."
+)
 KEY_BESIDE_TICKET = (
     "This call has an Idempotency-Key, but its transaction has no key, so a repeat would run again. "
     "Give the key to the caller's transact, or remove the header."
@@ -39,7 +44,18 @@ KEY_BESIDE_TICKET = (
 
 
 def is_plain(source: Source, ticket: str | None) -> bool:
-    return ticket is None and not source.options.required
+    """For other transports, which have no header that says whether a request belongs to a transaction."""
+    return ticket is None and source.options.plain is not False
+
+
+def refusal_without_ticket(source: Source, path: str, header: Callable[[str], str | None]) -> NemconError | None:
+    """For a request that may write. Its caller can't see every client, so the request has to say where it belongs."""
+    if call := read_only_call(header):
+        return call.refuse_write()
+    if header("nemcon-ticket") is not None or header("nemcon-context") == "none" or source.is_open(path):
+        return None
+    warn("NEMCON_UNMARKED_WRITE", f"A request was refused. {UNMARKED}")
+    return UnmarkedWrite("INVALID_REQUEST", UNMARKED)
 
 
 def meta_header(meta: dict[str, Any]) -> Callable[[str], str | None]:
@@ -58,16 +74,16 @@ def failure_answer(scope: Scope, failure: NemconError) -> Answer:
     return Answer(status, [*headers, *scope.response_headers(500)], body)
 
 
-def early_refusal(source: Source, method: str, header: Callable[[str], str | None]) -> Answer | None:
-    """Answers a probe, a call whose key would be ignored, and one that has a transaction's context without a ticket."""
+def early_refusal(source: Source, method: str, path: str, header: Callable[[str], str | None]) -> Answer | None:
+    """Answers a probe, a call whose key would be ignored, and a write that may have lost its ticket."""
     ticket = header("nemcon-ticket")
     if ticket == PROBE_TICKET:
         status, headers, body = failure_response(UnknownTicket("TICKET_REFUSED", "This is no ticket."))
         return Answer(status, headers, b"" if method == "HEAD" else body)
     if not may_write(method):
         return None
-    if call := read_only_call(header):
-        return Answer(*failure_response(call.refuse_write()))
+    if refusal := refusal_without_ticket(source, path, header):
+        return Answer(*failure_response(refusal))
     if ticket is not None and HIDES_STATUS.match(header("content-type") or ""):
         return Answer(*failure_response(NemconError("INVALID_REQUEST", HIDDEN_STATUS)))
     has_key = source.options.idempotency is not None and header("idempotency-key") is not None
@@ -151,7 +167,9 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
         if accept is not None:
             request["headers"] = [each for each in request["headers"] if each[0].lower() != b"nemcon-accept"]
         method = request.get("method", "GET")
-        answer = early_refusal(source, method, lambda name: asgi_header(request, name.encode()))
+        answer = early_refusal(
+            source, method, request.get("path", ""), lambda name: asgi_header(request, name.encode())
+        )
         if answer is None and is_keyed(source, method, asgi_header(request, b"idempotency-key"), ticket):
             with without_context():
                 answer = await answer_asgi(source, request, receive, partial(handle, request))
@@ -161,7 +179,7 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
                 answer = await answer_atomic_asgi(source, partial(handle, request, receive=receive))
         if answer is not None:
             await _send_asgi(answer, send)
-        elif is_plain(source, ticket):
+        elif ticket is None:
             with without_ticket(call), sharing_transactions():
                 await app(request, receive, _reporting_asgi(call, send) if call else send)
         elif request["type"] == "http":
@@ -245,14 +263,15 @@ def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
         ticket = environ.get("HTTP_NEMCON_TICKET")
         accept = take_accept(environ)
         method = environ.get("REQUEST_METHOD", "GET")
-        answer = early_refusal(source, method, meta_header(environ))
+        path = environ.get("SCRIPT_NAME", "") + environ.get("PATH_INFO", "")
+        answer = early_refusal(source, method, path, meta_header(environ))
         if answer is None and is_keyed(source, method, environ.get("HTTP_IDEMPOTENCY_KEY"), ticket):
             with without_context():
                 answer = answer_wsgi(source, environ, partial(handle, environ))
         call = read_only_call(meta_header(environ))
         if answer is None and call is None and is_atomic(source, environ, ticket):
             answer = answer_atomically(source, partial(handle, environ))
-        if answer is None and is_plain(source, ticket):
+        if answer is None and ticket is None:
             with without_ticket(call):
                 body = app(environ, _reporting_wsgi(call, start_response) if call else start_response)
             return _PlainBody(body, call) if source.options.strict or call else body

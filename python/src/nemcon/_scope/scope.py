@@ -4,7 +4,6 @@ import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
-from typing import Any
 
 from .._core.client import Branch
 from .._core.context import JoinedRequest, Outcome, place, within, without_context

@@ -169,10 +169,36 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     expect(await items()).toBe("");
   });
 
-  test("required refuses gRPC calls without a valid ticket, and lets probes pass", async () => {
-    const { sell, items } = await overGrpc({ required: true });
+  test("a closed service takes a gRPC call with a ticket, from outside, or for its health", async () => {
+    const { sell, items, caller } = await overGrpc({ plain: undefined });
     const answers = [await sell("a"), await sell("b", carrying("x")), await sell("probe", undefined, {}, HEALTH)];
-    expect([...answers, await items()]).toEqual(["INVALID_ARGUMENT", "INVALID_ARGUMENT", "probe", "probe"]);
+    answers.push(await caller.service.outside(() => sell("c")));
+    expect([...answers, await items()]).toEqual(["PERMISSION_DENIED", "INVALID_ARGUMENT", "probe", "c", "c,probe"]);
+  });
+
+  test("a gRPC call to an open service that is not named aborts, even if its error is ignored", async () => {
+    const { callee, naming, items } = open();
+    const { sell } = grpcClient(await serveGrpc([callee.service.grpcInterceptor], (text) => callee.put(text)));
+    const { service } = naming({ "grpc://elsewhere:1": "called" });
+    await expect(service.transact(() => sell("a"))).rejects.toThrow("Name that address in services");
+    expect(await items()).toBe("");
+  });
+
+  test.for(Object.keys(POSTS))("a write by %s says whether it belongs to a transaction", async (client) => {
+    const { enlisted, naming, items } = open();
+    const serve = (plain: boolean) => {
+      const { service, put } = enlisted({ plain });
+      return serveHttp((request, response) =>
+        service.middleware(request, response, () => put(request.url!.slice(1)).then(() => response.end())),
+      );
+    };
+    const [closed, unnamed] = [await serve(false), await serve(true)];
+    const { service } = naming({ [closed]: "called" });
+    const post = (url: string, headers = {}) => POSTS[client]!(url, "", headers);
+    expect([await post(`${closed}/lost`), await service.outside(() => post(`${closed}/alone`))]).toEqual([403, 200]);
+    for (const forwarded of [{}, { "Nemcon-Context": "none" }])
+      await expect(service.transact(() => post(`${unnamed}/a`, forwarded))).rejects.toThrow("Name that address");
+    expect(await items()).toBe("alone");
   });
 
   test("streams and node:http2 are refused by name, and the advice works", async () => {
@@ -243,7 +269,7 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
   });
 
   test("a gRPC call with TLS keeps its credentials, and passes the interceptors of two pools", async () => {
-    const { callee, naming, enlisted, items } = open({ required: true });
+    const { callee, naming, enlisted, items } = open({ plain: false });
     const pem = await generate([{ name: "commonName", value: "localhost" }], { keyType: "ec", algorithm: "sha256" });
     const pair = { cert_chain: bytesOf(pem.cert), private_key: bytesOf(pem.private) };
     const address = await serveGrpc(

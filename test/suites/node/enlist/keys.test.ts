@@ -305,6 +305,20 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
       expect(await service.transact<unknown>(work, { key: randomUUID() })).toMatchObject({ kind: "committed" });
   });
 
+  test("a key that comes again with another fingerprint runs nothing, by the service and by the client", async () => {
+    const { service, client, put, items } = open();
+    const key = randomUUID();
+    await service.transact(() => put("a").then(() => 1), { key, fingerprint: "one lamp" });
+    for (const [fingerprint, wanted] of [
+      ["two lamps", { kind: "aborted", reason: "KEY_REUSED" }],
+      ["one lamp", { kind: "committed", value: 1 }],
+    ] as const) {
+      expect(await service.transact(() => put("b"), { key, fingerprint })).toMatchObject(wanted);
+      expect(await client.transact(() => put("b"), { key, keyAt: "shop", fingerprint })).toMatchObject(wanted);
+    }
+    expect(await items()).toBe("a");
+  });
+
   test("a repeat that waits for its key leaves the last connection to the key's holder", async () => {
     const { service, client, put, items } = open({ connections: 1 });
     const key = randomUUID();
@@ -598,7 +612,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     const { post, calling, items } = await counting();
     const call = (ticket: string) => post({ headers: { "nemcon-ticket": ticket, "nemcon-call": "keyed=1" } });
     expect([await calling("abort", call), await items()]).toEqual([["aborted", "200 1"], ""]);
-    expect(await (await counting({ required: true })).post()).toBe("400 TICKET_REFUSED");
+    expect(await (await counting({ plain: false })).post()).toBe("403 INVALID_REQUEST");
   });
 
   test("a response that is stored in version 1 is replayed, and one of a later version is an error", async () => {

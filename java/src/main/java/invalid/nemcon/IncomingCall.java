@@ -3,6 +3,7 @@ package invalid.nemcon;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
@@ -14,6 +15,14 @@ final class IncomingCall {
   /** By this answer a caller learns that the service joins. */
   static final Failure PROOF = new Failure(400, "TICKET_REFUSED This is no ticket.");
 
+  static final Failure UNMARKED =
+      new Failure(
+          403,
+          "INVALID_REQUEST This service takes a write only with a ticket, or with the header"
+              + " Nemcon-Context: none. Name it in the caller's services, call it in outside, or"
+              + " open the route by the option plain or NEMCON_PLAIN.");
+
+  private static final AtomicLong MINUTE_OF_WARNING = new AtomicLong();
   private static final Log LOG = LogFactory.getLog(IncomingCall.class);
   private static final String LIBRARY = "nemcon-spring-boot-starter/0.26.0";
   private static final Pattern TRANSACTION_CONTEXT =
@@ -24,6 +33,8 @@ final class IncomingCall {
     JOINED,
     /** It has come from within a transaction, without a ticket. */
     UNTICKETED,
+    /** It may write, and may have come from a client that its caller does not see. */
+    UNMARKED,
     PLAIN
   }
 
@@ -46,11 +57,23 @@ final class IncomingCall {
     context = text(Scope.CONTEXT_HEADER);
   }
 
-  Kind kind() {
+  Kind kind(boolean mayWrite, String path) {
     if (ticket != null) {
       return ticket.equals("probe") ? Kind.PROBE : Kind.JOINED;
     }
-    return TRANSACTION_CONTEXT.matcher(context).matches() ? Kind.UNTICKETED : Kind.PLAIN;
+    if (TRANSACTION_CONTEXT.matcher(context).matches()) {
+      return Kind.UNTICKETED;
+    }
+    if (!mayWrite
+        || context.equals(Scope.OUTSIDE.context())
+        || application.settings().isOpen(path)) {
+      return Kind.PLAIN;
+    }
+    var minute = System.currentTimeMillis() / 60_000;
+    if (MINUTE_OF_WARNING.getAndSet(minute) != minute) {
+      LOG.warn("A request was refused: " + UNMARKED.text());
+    }
+    return Kind.UNMARKED;
   }
 
   /** Takes the fields of its {@link Origin}. */

@@ -60,7 +60,11 @@ final class Middleware implements ServletRequestListener {
       return;
     }
     var call = new IncomingCall(application, request::getHeader);
-    switch (call.kind()) {
+    switch (call.kind(!Call.SAFE_METHODS.contains(request.getMethod()), request.getRequestURI())) {
+      case UNMARKED -> {
+        answer(response, IncomingCall.UNMARKED);
+        response.getWriter().println(IncomingCall.UNMARKED.text());
+      }
       case PROBE -> answer(response, IncomingCall.PROOF);
       case JOINED -> serveJoined(call, request, response, chain);
       case UNTICKETED -> serveReadOnly(request, response, chain);

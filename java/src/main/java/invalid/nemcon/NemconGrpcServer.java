@@ -36,16 +36,19 @@ public final class NemconGrpcServer implements ServerInterceptor {
       ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
     var incoming = new IncomingCall(application, Grpc.headersOf(headers));
     var method = call.getMethodDescriptor();
-    return switch (incoming.kind()) {
+    var path = "/" + method.getFullMethodName();
+    var isUnary = method.getType() == MethodDescriptor.MethodType.UNARY;
+    var isProbe = path.startsWith("/grpc.health.") || path.startsWith("/grpc.reflection.");
+    return switch (incoming.kind(isUnary && !isProbe, path)) {
+      case UNMARKED -> refuse(call, IncomingCall.UNMARKED);
       case PLAIN ->
           new Plain<>(
-              incoming.plainScope("POST /" + method.getFullMethodName(), _ -> {}),
-              () -> next.startCall(call, headers));
+              incoming.plainScope("POST " + path, _ -> {}), () -> next.startCall(call, headers));
       case PROBE -> refuse(call, IncomingCall.PROOF);
       // Every gRPC call may write.
       case UNTICKETED -> refuse(call, ReadOnlyCall.REFUSAL);
       case JOINED ->
-          method.getType() == MethodDescriptor.MethodType.UNARY
+          isUnary
               ? new Joined<>(incoming, call, headers, next)
               : refuse(call, Failure.of("INVALID_REQUEST", GrpcCalls.refusalOfStream(method)));
     };
@@ -60,7 +63,12 @@ public final class NemconGrpcServer implements ServerInterceptor {
   }
 
   private static Status statusOf(Failure failure) {
-    var status = failure.status() == 400 ? Status.INVALID_ARGUMENT : Status.INTERNAL;
+    var status =
+        switch (failure.status()) {
+          case 400 -> Status.INVALID_ARGUMENT;
+          case 403 -> Status.PERMISSION_DENIED;
+          default -> Status.INTERNAL;
+        };
     return status.withDescription(failure.header());
   }
 

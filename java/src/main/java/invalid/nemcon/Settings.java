@@ -13,6 +13,7 @@ import org.springframework.core.env.Environment;
  * @param independentDataSources the names of the beans whose writes may commit alone
  * @param guard whether a write that may lose an update is a conflict
  * @param oneSnapshot whether a request above read committed may read its snapshot after an INSERT
+ * @param plain the prefixes of the routes that take a write which says nothing of a transaction
  * @param participant that of the application's database, or empty
  */
 record Settings(
@@ -20,6 +21,7 @@ record Settings(
     List<String> independentDataSources,
     boolean guard,
     boolean oneSnapshot,
+    List<String> plain,
     String participant,
     Services services,
     Server server) {
@@ -31,9 +33,14 @@ record Settings(
         list(binder, "independent-data-sources"),
         binder.bind("nemcon.guard", Boolean.class).orElse(true),
         binder.bind("nemcon.one-snapshot", Boolean.class).orElse(false),
+        list(binder, "plain"),
         text(binder, "participant"),
         Services.of(list(binder, "services"), list(binder, "no-probe")),
         new Server(urls, Credentials.of(name -> text(binder, name), urls)));
+  }
+
+  boolean isOpen(String path) {
+    return plain.isEmpty() ? !participant.isEmpty() : plain.stream().anyMatch(path::startsWith);
   }
 
   private static String text(Binder binder, String name) {
