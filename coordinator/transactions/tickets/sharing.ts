@@ -32,7 +32,7 @@ export class SessionSharing {
     const { reason, participant } = cause;
     if (participant === null || (reason !== "NOT_JOINED" && reason !== "STATEMENT_REFUSED")) return cause;
     this.requested.add(open, participant);
-    const detail = `Two calls to ${service} depend on each other, and need one database session. In Node and Python, begin with shared: ["${service}"]. A second attempt gets that session by itself; over HTTP it needs the field since.`;
+    const detail = `Two calls to ${service} depend on each other, and need one database session. A service on Node or Python has one in a second attempt, or if the transaction begins with shared: ["${service}"]. In any other service, let one call do both steps.`;
     return { reason: "CONFLICT", detail, participant };
   }
 }

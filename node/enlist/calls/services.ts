@@ -49,7 +49,7 @@ function intercept(): Map<string, NamedService> {
 function currentCallees(): Callees | null {
   const context = currentContext();
   if (isInClientTransact(context)) return refusingWrites(() => invalid(CLIENT_TRANSACT));
-  if (isReadOnlyCall(context)) return refusingWrites(() => refuseWrite(context));
+  if (isReadOnlyCall(context)) return context.hasTicket ? null : refusingWrites(() => refuseWrite(context));
   const scope = currentScope();
   if (scope === undefined) return null;
   return (url, method) => {
@@ -69,7 +69,9 @@ function markOf(method: string, urlOf: () => URL | null): Mark | null {
   const url = context !== undefined && mayWrite(method) ? urlOf() : null;
   if (context === undefined || url === null || currentCallees()?.(url, method)) return null;
   if (context.kind === "unjoined")
-    return serviceAt(addressOf(url)) === undefined ? null : { context: NO_TRANSACTION, noteAnswer: () => undefined };
+    return "hasRefusedWrite" in context || serviceAt(addressOf(url)) === undefined
+      ? null
+      : { context: NO_TRANSACTION, noteAnswer: () => undefined };
   if (context.isClosed) return null;
   const noteAnswer = (failure?: string): void => {
     if (failure?.startsWith("INVALID_REQUEST ") && !context.isClosed) context.refuse(`${url.host} ${UNNAMED}`);

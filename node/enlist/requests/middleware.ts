@@ -11,6 +11,7 @@ import { propertyOf } from "../properties.ts";
 import { ticketIn, type TicketHeader } from "../tickets.ts";
 import { watchExceptions } from "../packages/frameworks.ts";
 import { awaitedWithin, currentScope, within, type Unjoined } from "../core/context.ts";
+import { guardUntilJoined } from "./before-middleware.ts";
 import { addHeaders, bindEvents, replaceResponse, scopes, wholeResponse, type FetchContext } from "./exchange.ts";
 import {
   BAD_TICKET,
@@ -64,6 +65,7 @@ interface Served {
 }
 
 export function middlewareOf(pool: EnlistedPool): ServiceMiddleware {
+  guardUntilJoined();
   const { idempotency } = pool.options;
   const served = { pool, keyed: idempotency === undefined ? null : new KeyedRequests(pool, idempotency) };
   return ((first: object, second: object, next?: () => unknown) => {

@@ -23,9 +23,13 @@ export function patchingHttp<T>(patch: () => T): T {
   const [{ fetch }, addRequest] = [globalThis, Reflect.get(Agent.prototype, "addRequest") as unknown];
   const sessions = sessionPrototype();
   const { request } = sessions;
-  const channels = ["undici:request:create", "http.client.request.created", "tracing:module.require:end"].map((name) =>
-    channel(name),
-  );
+  const channels = [
+    "undici:request:create",
+    "undici:request:headers",
+    "http.client.request.created",
+    "http.client.response.finish",
+    "tracing:module.require:end",
+  ].map((name) => channel(name));
   const listeners = (of: object) => [...((Reflect.get(of, "_subscribers") ?? []) as (() => void)[])];
   const before = channels.flatMap(listeners);
   onTestFinished(() => {

@@ -201,6 +201,26 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     expect(await items()).toBe("alone");
   });
 
+  test.for(["at once", "after its body"])("a route in front of the middleware can't write %s", async (when) => {
+    const { callee, naming, items } = open();
+    const url = await serveHttp((request, response) => {
+      const write = () =>
+        callee.put(request.url!.slice(1)).then(
+          () => response.end(),
+          (error) => response.writeHead(500, { "nemcon-failure": `OPERATION_FAILED ${error.message}` }).end(),
+        );
+      if (request.url === "/joined") callee.service.middleware(request, response, write);
+      else if (when === "at once") void write();
+      else request.resume().on("end", write);
+    });
+    const { service } = naming({ [url]: "called" });
+    const post = (path: string) => POSTS["fetch"]!(url + path, "body");
+    expect(await service.transact(() => post("/joined"))).toMatchObject({ kind: "committed" });
+    expect(await service.transact(() => post("/early"))).toMatchObject({ detail: saying("has not joined") });
+    // This request has the same connection.
+    expect([await post("/plain"), await items()]).toEqual([200, "joined,plain"]);
+  });
+
   test("streams and node:http2 are refused by name, and the advice works", async () => {
     const { transact, stub, sell, address, caller, items } = await overGrpc();
     const list = () => stub.makeServerStreamRequest(LIST, bytesOf, String, "stream").toArray();
