@@ -1,5 +1,5 @@
 // A service on SQLite that sends and consumes messages exactly once, with two tables and no library of nemcon.
-// docs/use/sidecar.md runs it twice, as a shop and as a warehouse: outbox DATABASE ADDRESS
+// docs/use/outbox.md runs it twice, as a shop and as a warehouse: outbox DATABASE ADDRESS
 package main
 
 import (

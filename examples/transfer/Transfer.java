@@ -1,5 +1,5 @@
 // Sends a transfer to `nemcon dev` over HTTP, and retries it under an idempotency key
-// (docs/use/sidecar.md).
+// (docs/use/http-api.md).
 import java.net.http.*;
 
 String add(String participant, int amount, int customer) {

@@ -1,4 +1,4 @@
-// Sends a transfer to `nemcon dev` over HTTP, and retries it under an idempotency key (docs/use/sidecar.md).
+// Sends a transfer to `nemcon dev` over HTTP, and retries it under an idempotency key (docs/use/http-api.md).
 package main
 
 import (

@@ -344,9 +344,7 @@ export class ConnectedClient {
    */
   async valueOfKey(key: string, keyAt: string, options: CallOptions): Promise<unknown> {
     const deadline = this.deadline(options);
-    const { transaction, before } = await this.beginWithin(deadline, { key, keyAt }, deadline, FIRST, true);
-    // A coordinator of 0.24.0 ignores `lookUp`, and begins a transaction.
-    if (before === null && transaction.id !== "") await transaction.abort();
+    const { before } = await this.beginWithin(deadline, { key, keyAt }, deadline, FIRST, true);
     if (before?.kind === "aborted" && before.reason === "KEY_EXPIRED") throw new TransactionAborted(before);
     return before?.kind === "committed" ? returnedBefore(before).value : undefined;
   }

@@ -1,5 +1,5 @@
 /**
- * An application's outbox table (docs/use/sidecar.md#sending). Its rows wait to be moved into their topics. A row is
+ * An application's outbox table (docs/use/outbox.md#sending). Its rows wait to be moved into their topics. A row is
  * parked by negating its id, or else by a prefix to its topic, so its owner can correct or delete it with plain SQL.
  */
 

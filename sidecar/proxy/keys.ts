@@ -1,5 +1,5 @@
 /**
- * The header Idempotency-Key at the proxy (docs/use/sidecar.md#keys-at-the-proxy). The proxy can't tell who a user is, and
+ * The header Idempotency-Key at the proxy (docs/use/proxy.md#keys-at-the-proxy). The proxy can't tell who a user is, and
  * a credential may change between a request and its retry. So the credential decides only who may read a stored response,
  * and the key alone decides whether the request runs.
  */

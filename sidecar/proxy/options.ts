@@ -1,4 +1,4 @@
-/** Reads the flags of `sidecar --proxy` (docs/use/sidecar.md#transactions-by-a-proxy). */
+/** Reads the flags of `sidecar --proxy` (docs/use/proxy.md). */
 
 import { usage } from "../../runtime/base/errors/index.ts";
 import { prefixOf } from "./atomic-paths.ts";

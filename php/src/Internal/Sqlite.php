@@ -65,10 +65,9 @@ final class Sqlite extends Driver
         }
     }
 
-    /** A sidecar of 0.24.0 names none. */
     private function checkSearchIndexes(Sql $sql): void
     {
-        foreach ($this->script['searchIndexes'] ?? [] as $index) {
+        foreach ($this->script['searchIndexes'] as $index) {
             if (in_array($index, array_map(Str::lower(...), $sql->tables()->writes()), true)) {
                 $this->part->refuse(
                     "A part would lose a direct write to the search index $index. Let triggers keep the index.",

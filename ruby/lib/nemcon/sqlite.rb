@@ -49,9 +49,8 @@ module Nemcon
       yield
     end
 
-    # A sidecar of 0.24.0 names none.
     def check_search_indexes(sql)
-      indexes = @script.fetch("searchIndexes", [])
+      indexes = @script.fetch("searchIndexes")
       index = indexes.any? && (sql.tables.writes.map { _1.dup.force_encoding("UTF-8").scrub.downcase } & indexes).first
       refuse("A part would lose a direct write to the search index #{index}. Let triggers keep the index.") if index
     end

@@ -39,7 +39,7 @@ const MEANINGS: Readonly<Record<string, Partial<Key>>> = {
   directory: { description: "The directory that holds a folder for each node's journal.", standard: DIRECTORY },
   outbox: {
     description:
-      "The table whose committed rows become messages (docs/use/sidecar.md#sending): TABLE in every database, or NAME=TABLE,… in those that have one.",
+      "The table whose committed rows become messages (docs/use/outbox.md#sending): TABLE in every database, or NAME=TABLE,… in those that have one.",
   },
   journal: {
     description:

@@ -105,7 +105,7 @@ const outbox = z
   .regex(/^((\w+\.)?\w+)?$/, TABLE)
   .default("")
   .describe(
-    "A table into which the application inserts messages, and whose committed rows the participant moves into their topics (docs/use/sidecar.md#sending).",
+    "A table into which the application inserts messages, and whose committed rows the participant moves into their topics (docs/use/outbox.md#sending).",
   );
 
 const keyRetention = retentionMilliseconds()

@@ -99,7 +99,7 @@ test("a project that installs the package has the command and the library", asyn
   expect((await run(process.execPath, ["service.mjs"], { cwd: directory })).stdout).toBe("committed 200\n");
   expect(await end(), cluster.stderr()).toBe(0);
 
-  // What one of the protocol buffers imports is found from the folder that docs/use/sidecar.md#grpc names.
+  // What one of the protocol buffers imports is found from the folder that docs/use/http-api.md#grpc names.
   writeFileSync(
     join(directory, "load.mjs"),
     `import { createRequire } from "node:module";

@@ -40,10 +40,10 @@ export const consuming = tested("docs/use/messaging.md#consuming");
 export const orms = tested("docs/use/orms.md#a-callee-and-a-caller#setting-up");
 export const ormsOnMysql = tested("docs/use/orms.md#on-mysql-and-mariadb");
 export const ormsOnSqlite = tested("docs/use/orms.md#on-sqlite");
-export const messagesByTables = tested("docs/use/sidecar.md#messages-by-two-tables");
-export const inbox = tested("docs/use/sidecar.md#the-inbox");
-export const proxy = tested("docs/use/sidecar.md#transactions-by-a-proxy");
-export const httpApi = tested("docs/use/sidecar.md#the-http-api");
+export const messagesByTables = tested("docs/use/outbox.md#messages-by-two-tables");
+export const inbox = tested("docs/use/outbox.md#the-inbox");
+export const proxy = tested("docs/use/proxy.md#transactions-by-a-proxy");
+export const httpApi = tested("docs/use/http-api.md#the-http-api");
 export const changingSchemas = tested("docs/use/sqlite.md#changing-a-schema");
 export const recreatedDatabase = tested("docs/use/testing.md#after-recreating-a-database");
 

@@ -1,4 +1,4 @@
-"""Begins and joins transactions over the HTTP API of a sidecar or a coordinator (docs/use/sidecar.md#the-http-api)."""
+"""Begins and joins transactions over the HTTP API of a sidecar or a coordinator (docs/use/http-api.md)."""
 
 import copy
 import json

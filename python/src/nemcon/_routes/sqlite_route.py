@@ -67,8 +67,7 @@ class SqliteRoute(Route):
         self._transaction: str = script["transaction"]
         self._last: list[str] = script["last"]
         self._close_path: str = script["close"]
-        # A sidecar of 0.24.0 names none.
-        self._search_indexes: set[str] = set(script.get("searchIndexes", ()))
+        self._search_indexes: set[str] = set(script["searchIndexes"])
         try:
             self.identity = self._run("BEGIN IMMEDIATE", *script["first"], FILE_IDENTITY)
         except Exception as error:
