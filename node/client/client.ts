@@ -209,9 +209,8 @@ export class ConnectedClient {
     if (admission !== undefined) await admission.enter(deadline);
     const run = async (earlier: Earlier) => {
       const { transaction, began, before } = await this.beginWithin(deadline, options, deadline, earlier);
-      // A service's work must not run beside the run that holds its key.
-      if (before?.kind === "aborted" && (reruns !== undefined || before.reason === "KEY_REUSED"))
-        return { outcome: before, began, wasLost: false, isUnstarted: true };
+      // The work must not run beside the run that holds its key.
+      if (before?.kind === "aborted") return { outcome: before, began, wasLost: false, isUnstarted: true };
       const { used } = transaction;
       if (used !== null) return { outcome: returnedBefore(used), began, wasLost: false };
       const outcome = await runOnce(transaction, work, { transactionId: transaction.id, isOver: false });

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { deserialize, serialize } from "node:v8";
 import { NemconError } from "../../runtime/base/errors/index.ts";
-import { parseJsonForProgram } from "../../runtime/base/values/index.ts";
+import { parseJsonForProgram, Result } from "../../runtime/base/values/index.ts";
 
 /** Begins a result in the form of V8's serializer, as base64. */
 const SERIALIZED = '{"$nemcon":1,"v8":';
@@ -16,7 +16,7 @@ export function storedForm(result: unknown, json: string): string {
   let field = differenceOf(result, resultIn(json), "result");
   if (field === null) return json;
   try {
-    const text = `${SERIALIZED}"${serialize(result).toString("base64")}"}`;
+    const text = `${SERIALIZED}"${serialize(result).toString("base64")}"${result instanceof Result ? ',"isResult":true' : ""}}`;
     field = differenceOf(result, resultIn(text), "result");
     if (field === null) return text;
   } catch {
@@ -30,9 +30,11 @@ export function storedForm(result: unknown, json: string): string {
 
 export function resultIn(stored: string): unknown {
   const json = parseJsonForProgram(stored);
-  return stored.startsWith(SERIALIZED)
-    ? deserialize(Buffer.from(String((json as { v8: unknown }).v8), "base64"))
-    : json;
+  if (!stored.startsWith(SERIALIZED)) return json;
+  const { v8, isResult } = json as { readonly v8: string; readonly isResult?: true };
+  const value: unknown = deserialize(Buffer.from(v8, "base64"));
+  // Work that ends with a statement of its transaction returns that statement's result.
+  return isResult ? Object.setPrototypeOf(value, Result.prototype) : value;
 }
 
 /** A field that is undefined counts as a missing one. @returns the path of the first difference; null: there is none */

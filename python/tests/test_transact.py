@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import UTC, datetime
 from decimal import Decimal
+from functools import partial
 from os import environ
 from typing import Any
 from urllib.request import Request
@@ -32,7 +33,7 @@ def test_a_key_gives_the_first_value_and_has_one_effect() -> None:
 def test_a_key_that_comes_again_with_another_fingerprint_runs_nothing(sync_api: Alchemy) -> None:
     key, service = str(uuid.uuid4()), sync_api.service
     assert service.transact(lambda _: 1, key=key, fingerprint="one lamp") == 1
-    for begin in (service.transact, transact):
+    for begin in (service.transact, partial(transact, key_at="stock")):
         with pytest.raises(nemcon.NemconError, match="KEY_REUSED"):
             begin(lambda _: pytest.fail("It has run."), key=key, fingerprint="two lamps")
         assert begin(lambda _: 2, key=key, fingerprint="one lamp") == 1

@@ -13,7 +13,7 @@ import {
 } from "../../../runtime/base/values/index.ts";
 import { urlOfUndici, type UndiciRequest } from "./fetch.ts";
 import { urlOfHttp } from "./http.ts";
-import type { Mark, MarkOf } from "./ports.ts";
+import type { CallMark, MarkOf } from "./ports.ts";
 
 interface Exchange<Request, Response> {
   readonly request: Request;
@@ -21,7 +21,7 @@ interface Exchange<Request, Response> {
 }
 
 /** A response arrives in the context of its connection. */
-const marks = new WeakMap<object, Mark>();
+const marks = new WeakMap<object, CallMark>();
 
 export function markCalls(markOf: MarkOf): void {
   subscribe("undici:request:create", (message) => {

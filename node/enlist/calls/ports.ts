@@ -49,7 +49,7 @@ export type Callees = (url: URL, method: string) => Callee | null;
 export type CurrentCallees = () => Callees | null;
 
 /** What a write without a ticket tells its callee. */
-export interface Mark {
+export interface CallMark {
   /** The header Nemcon-Context. */
   readonly context: string;
   /** @param failure the answer's header Nemcon-Failure */
@@ -57,4 +57,4 @@ export interface Mark {
 }
 
 /** @returns null: the running code's call needs no mark */
-export type MarkOf = (method: string, url: () => URL | null) => Mark | null;
+export type MarkOf = (method: string, url: () => URL | null) => CallMark | null;

@@ -13,7 +13,7 @@ import { interceptFetch } from "./fetch.ts";
 import { interceptHttp } from "./http.ts";
 import { interceptHttp2 } from "./http2.ts";
 import { markCalls } from "./marks.ts";
-import type { Callee, Callees, Mark } from "./ports.ts";
+import type { Callee, Callees, CallMark } from "./ports.ts";
 
 interface NamedService extends CalledService {
   readonly address: ServiceAddress;
@@ -64,7 +64,7 @@ function currentCallees(): Callees | null {
 }
 
 /** Code without a context may have lost that of a transaction, so its calls get no mark. */
-function markOf(method: string, urlOf: () => URL | null): Mark | null {
+function markOf(method: string, urlOf: () => URL | null): CallMark | null {
   const context = currentContext();
   const url = context !== undefined && mayWrite(method) ? urlOf() : null;
   if (context === undefined || url === null || currentCallees()?.(url, method)) return null;

@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
 import { aborts, reasonForAbort, reasons } from "../../../runtime/base/errors/index.ts";
+import { Result } from "../../../runtime/base/values/index.ts";
 
 test("a keyed transact says that its keyAt is down, and commits if that is back in time", async () => {
   const cluster = await simulatedCluster({ participants: { a: "CREATE TABLE t (id INTEGER PRIMARY KEY)" } });
@@ -15,7 +16,9 @@ test("a keyed transact says that its keyAt is down, and commits if that is back 
   const waiting = insert(30_000);
   await cluster.run(2_000);
   cluster.start("a");
-  expect(await cluster.until(waiting)).toMatchObject({ kind: "committed" });
+  const first = await cluster.until(waiting);
+  expect(first).toMatchObject({ kind: "committed", value: { rowsAffected: 1 } });
+  expect(await cluster.until(insert(3_000))).toHaveProperty("value", expect.any(Result));
 });
 
 test("the error for an abort is retryable exactly if the abort is", () => {

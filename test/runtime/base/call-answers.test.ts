@@ -43,9 +43,9 @@ test("an unknown request for a rollback rolls back, and an empty one is none", (
   expect(answer(200).rollback).toBeUndefined();
 });
 
-test("only a list of statuses from 400 to 499 is accepted", () => {
+test("only a list of statuses from 300 to 499 is accepted", () => {
   expect([" 404 ,409", "", null].map((header) => acceptedIn(header))).toEqual([[404, 409], [], []]);
-  for (const header of ["500", "404, 399", "1404", "4040", "4x4", "40x", "404,"]) expect(acceptedIn(header)).toBeNull();
+  for (const header of ["500", "404, 299", "1404", "4040", "4x4", "40x", "404,"]) expect(acceptedIn(header)).toBeNull();
   expect(malformedAccept("POST /a")).toMatchObject({ reason: "INVALID_REQUEST" });
 });
 

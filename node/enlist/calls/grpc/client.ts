@@ -15,7 +15,7 @@ import {
   TICKET_HEADER,
   type CallAnswer,
 } from "../../../../runtime/base/values/index.ts";
-import { AFTER_COMMIT, type Callee, type Mark, type OnAnswer } from "../ports.ts";
+import { AFTER_COMMIT, type Callee, type CallMark, type OnAnswer } from "../ports.ts";
 import { takesMark } from "../marks.ts";
 import { currentContext, withoutContext, within } from "../../core/context.ts";
 import {
@@ -51,7 +51,7 @@ export interface ChannelCall {
 interface CallTarget {
   /** null: the call goes to another service, and only keeps its context apart from that of the connection. */
   readonly callee: Callee | null;
-  readonly mark?: Mark | undefined;
+  readonly mark?: CallMark | undefined;
   readonly name: string;
 }
 
@@ -138,7 +138,7 @@ export class OutgoingCall implements ChannelCall {
     });
   }
 
-  private sendMarked(mark: Mark, metadata: GrpcMetadata, listener: CallListener): void {
+  private sendMarked(mark: CallMark, metadata: GrpcMetadata, listener: CallListener): void {
     metadata.set(CONTEXT_HEADER, mark.context);
     const onReceiveStatus = (status: GrpcStatus): void => {
       mark.noteAnswer(status.metadata?.get(FAILURE_HEADER).join());

@@ -64,11 +64,13 @@ def _call_of(request: Any) -> Call | None:
 
 def _marked(request: Any) -> tuple[Any, str | None]:
     mark = mark_of(request.method, str(request.url), request.headers.raw)
-    if mark is not None:
-        request = copy.copy(request)
-        request.headers = request.headers.copy()
-        request.headers[CONTEXT_HEADER] = mark
-    return request, mark
+    if mark is None:
+        return request, None
+    # A copy lacks the stream and the extensions.
+    own = copy.copy(request)
+    own.stream, own.extensions, own.headers = request.stream, request.extensions, request.headers.copy()
+    own.headers[CONTEXT_HEADER] = mark
+    return own, mark
 
 
 def _noted(mark: str | None, response: Any) -> Any:
