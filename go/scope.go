@@ -75,7 +75,7 @@ func (s *scope) checkIsNotLent() (err error) {
 	}
 	for own := range s.begun.Range {
 		err = own.(*part).fail(refusal("A statement or a call has the context that was given to nemcon.Transact, so it " +
-			"would commit alone. Use the context that the function gets, or that of nemcon.Outside."))
+			"would commit alone. Use the context that the function gets, or give other work its own call of nemcon.Outside."))
 	}
 	return err
 }

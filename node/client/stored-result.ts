@@ -39,13 +39,18 @@ export function resultIn(stored: string): unknown {
 
 /** A field that is undefined counts as a missing one. @returns the path of the first difference; null: there is none */
 function differenceOf(first: unknown, repeat: unknown, path: string): string | null {
-  const isList = Array.isArray(first) && Array.isArray(repeat);
+  const isList = isPlainList(first) && isPlainList(repeat);
   if (!isList && !(isPlain(first) && isPlain(repeat))) return isDeepStrictEqual(first, repeat) ? null : path;
   for (const [name, value] of Object.entries(first as object)) {
     const field = differenceOf(value, Reflect.get(repeat as object, name), `${path}.${name}`);
     if (field !== null) return field;
   }
   return null;
+}
+
+/** Only the prototype of `Array` is itself an array, so an instance of a subclass is none. */
+function isPlainList(value: unknown): boolean {
+  return Array.isArray(value) && Array.isArray(Object.getPrototypeOf(value));
 }
 
 /** Under Jest, a test's `Object` is not that of Node. */

@@ -358,7 +358,7 @@ export class ClientTransaction {
       if (text.length <= limits.keyValueLength) return text;
       throw new NemconError(
         "MESSAGE_TOO_LARGE",
-        `The value that ${this.id} returns has ${text.length} characters as JSON, and with an idempotency key it may have at most ${limits.keyValueLength}. Return a reference to it.`,
+        `The value that ${this.id} returns has ${text.length} characters as it is stored, and with an idempotency key it may have at most ${limits.keyValueLength}. Return a reference to it.`,
       );
     } catch (thrown) {
       await this.abort();

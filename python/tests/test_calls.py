@@ -302,6 +302,8 @@ def test_work_that_returns_a_response_is_judged_by_it(gateway: Gateway, status: 
         return flask.Response(status=status)
 
     assert (gateway.service.atomic(work).status_code, sold()) == (status, rows)
+    as_tuple = gateway.service.atomic(lambda: (flask.Response(str(work())), status))
+    assert (as_tuple[1], sold()) == (status, rows)
 
 
 @pytest.mark.parametrize("result", [{"counts": {7: 1}}, {"counts": HTTPStatus.OK}, {"counts": {1}}])

@@ -36,6 +36,15 @@ def test_a_cache_follows_the_decision(site: Django, case: str) -> None:
     assert (decided.wait(NEVER_S), cache.get("k")) == (True, cached)
 
 
+def test_the_eviction_precedes_what_the_caller_writes_next(site: Django) -> None:
+    def work() -> None:
+        cache.delete("k")
+        refill()
+
+    site.service.atomic(work)
+    assert cache.get("k") is None
+
+
 @nemcon.outside()
 def refill() -> None:
     cache.set("k", 1)

@@ -1,10 +1,13 @@
 """A write without a ticket says whether it belongs to a transaction (docs/use/calls.md#writes-without-a-ticket)."""
 
+import asyncio
 import uuid
 from collections.abc import Callable
 from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
+import aiohttp
 import httpx
 import pytest
 import requests
@@ -14,7 +17,16 @@ from stacks import serve_wsgi, sold, url_for
 import nemcon
 from nemcon.sqlalchemy import enlist
 
-POSTS: dict[str, Callable[..., Any]] = {"requests": requests.post, "httpx": httpx.post}
+
+def by_aiohttp(url: str, headers: dict[str, str] | None = None) -> Any:
+    async def post() -> Any:
+        async with aiohttp.ClientSession() as session, session.post(url, headers=headers) as response:
+            return SimpleNamespace(status_code=response.status)
+
+    return asyncio.run(post())
+
+
+POSTS: dict[str, Callable[..., Any]] = {"requests": requests.post, "httpx": httpx.post, "aiohttp": by_aiohttp}
 
 
 def serve(plain: bool) -> str:

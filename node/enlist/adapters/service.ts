@@ -9,6 +9,7 @@ import { answerClientCalls } from "../transactions/client-calls.ts";
 import { watchClientTransact } from "../core/client-transact.ts";
 import { consume, type ServiceConsumeOptions } from "../transactions/consume.ts";
 import { awaitedWithin, currentContext, currentScope, unjoined } from "../core/context.ts";
+import { noteJoin } from "../core/read-only-call.ts";
 import { afterDecision, afterOutcome, type AfterDecision } from "../effects/after-decision.ts";
 import { keepingMarks } from "../effects/local-context.ts";
 import { send, type ServiceSendOptions } from "../effects/send.ts";
@@ -139,6 +140,7 @@ async function join<T>(pool: EnlistedPool, header: TicketHeader, work: () => T |
     const context = plainContext(pool.options);
     return awaitedWithin(context, work).finally(() => (context.isOver = true));
   }
+  noteJoin();
   const outer = currentScope();
   if (outer?.ticket !== ticket || outer.isClosed) return new RunningScope(pool, ticketOrigin(ticket)).run(work);
   return awaitedWithin(outer, work).catch((thrown: unknown) => Promise.reject(outer.fail(thrown)));

@@ -94,7 +94,7 @@ async function invite(
       const onAnswer: OnAnswer = (answer, part) => {
         overlaps?.noteAnswer(ticket, part === ALONE);
         const target = answer.status >= 300 && answer.status < 400 ? URL.parse(answer.location ?? "") : null;
-        if (target !== null) scope.redirectedTo.add(target.origin);
+        if (target !== null && mayWrite(call.method)) scope.redirectedTo.add(target.origin);
         if (isFailedCall(answer) || (noProof === null && isSuccessfulCall(answer, accepted))) return;
         const why = noProof === null ? refusalOf(call.name, answer) : unproven(call.name, answer, NO_PROBE).message;
         if (mayWrite(call.method)) noteRefusal(scope, call.name, answer, why);

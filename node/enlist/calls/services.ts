@@ -35,6 +35,7 @@ export function carryOnTo({ services = {}, client, grpc }: EnlistOptions): void 
   });
   interceptChannels(grpc?.Channel, currentCallees, markOf);
   interceptGrpc(currentCallees, markOf);
+  markCalls(markOf);
   for (const service of named) (shared[KEY] ??= intercept()).set(service.name, service);
 }
 
@@ -42,7 +43,6 @@ function intercept(): Map<string, NamedService> {
   interceptFetch(currentCallees);
   interceptHttp(currentCallees);
   interceptHttp2(currentCallees);
-  markCalls(markOf);
   return new Map();
 }
 

@@ -21,7 +21,7 @@ function guard(message: unknown): void {
   const { request, response } = message as { readonly request: IncomingMessage; readonly response: ServerResponse };
   if (request.headers[TICKET_HEADER.toLowerCase()] === undefined) return;
   const call: ReadOnlyCall = { kind: "unjoined", isOver: false, hasRefusedWrite: false, hasTicket: true };
-  response.once("close", () => (call.isOver = true));
+  response.once("close", () => (call.isOver = call.hasJoined === true));
   // The body's listeners would run in the context of the socket.
   const emit = request.emit.bind(request);
   request.emit = (name: string, ...given: unknown[]) =>

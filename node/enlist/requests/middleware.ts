@@ -29,7 +29,7 @@ import { KEY_HEADER } from "./keys/request.ts";
 import { serveOwnFetch, serveOwnNode, type AnswerRequest, type NodeExchange } from "./serve-own.ts";
 import { servedByFetch, servedByNode } from "./served-request.ts";
 import { bindStream } from "../core/lazy-results.ts";
-import type { ReadOnlyCall } from "../core/read-only-call.ts";
+import { noteJoin, type ReadOnlyCall } from "../core/read-only-call.ts";
 import { invalid } from "../options.ts";
 import { plainContext } from "../effects/plain-transactions.ts";
 import { refusalWithoutTicket } from "./unmarked.ts";
@@ -93,6 +93,7 @@ function rawOf(wrapper: object): unknown {
 
 /** @returns null: the header is missing or malformed */
 export function scopeFor(pool: EnlistedPool, header: TicketHeader, others: HeaderOf): RunningScope | null {
+  noteJoin();
   try {
     return new RunningScope(pool, ticketOrigin(ticketIn(header, true) as string, others));
   } catch {

@@ -121,7 +121,7 @@ final class Calls
         ResponseInterface $response,
     ): ResponseInterface {
         $named->report['answer'] = Run::answer($response->getStatusCode(), $response->getHeaderLine(...));
-        if (intdiv($response->getStatusCode(), 100) === 3) {
+        if (intdiv($response->getStatusCode(), 100) === 3 && !in_array($call->getMethod(), Middleware::SAFE_METHODS)) {
             $location = new Uri($response->getHeaderLine('Location'));
             $part->redirect = self::originOf(UriResolver::resolve($call->getUri(), $location));
         }

@@ -15,7 +15,8 @@ module Nemcon
       nemcon_calling(call) do |named|
         note = lambda do |response|
           named&.report&.store(:answer, Run.answer(response.code, response))
-          Request.part&.note_redirect(response["Location"]) if named && response.is_a?(Net::HTTPRedirection)
+          is_of_write = named && !Middleware::SAFE_METHODS.include?(call.method)
+          Request.part&.note_redirect(response["Location"]) if is_of_write && response.is_a?(Net::HTTPRedirection)
           Request.part&.note_call_response(response)
         end
         next super(call, body, &nil).tap(&note) unless block_given?

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace Nemcon\Laravel\Internal\Caches;
 
+use ArrayObject;
 use Illuminate\Cache\Lock;
 use Illuminate\Cache\Repository;
 use Illuminate\Support\Str;
@@ -22,7 +23,7 @@ final class HeldLock extends Lock
     /** The package has its own rules for the locks of sessions and jobs. */
     private const OF_LARAVEL = ['session:', 'laravel_', 'illuminate:'];
 
-    /** @var ?WeakMap<Part, array<string, Lock>> the locks that each part has released, and still holds */
+    /** @var ?WeakMap<Part, ArrayObject<string, Lock>> the locks that each part has released, and still holds */
     private static ?WeakMap $released = null;
 
     private function __construct(private Lock $lock, private string $id)
@@ -36,7 +37,7 @@ final class HeldLock extends Lock
         $held = self::of(...);
         foreach (['lock', 'restoreLock'] as $method) {
             Repository::macro($method, function (mixed ...$given) use ($held, $method) {
-                return $held($this, $this->getStore()->$method(...$given));
+                return $held($this, $this->getStore()->$method(...$given), reset($given));
             });
         }
     }
@@ -49,7 +50,7 @@ final class HeldLock extends Lock
             return (bool) $this->lock->acquire();
         }
         [$this->lock, $this->owner] = [$own, $own->owner];
-        unset(self::$released[$part][$this->id]);
+        self::$released[$part]->offsetUnset($this->id);
         return true;
     }
 
@@ -59,10 +60,10 @@ final class HeldLock extends Lock
         if (!$part?->isOpen() || $this->getCurrentOwner() !== $this->owner) {
             return (bool) $this->lock->release();
         }
-        self::$released[$part] ??= [];
-        self::$released[$part][$this->id] = $this->lock;
+        $released = self::$released[$part] ??= new ArrayObject();
+        $released[$this->id] = $this->lock;
         // The work may take the lock again, and keep it for a job.
-        $release = fn () => (self::$released[$part][$this->id] ?? null)?->release();
+        $release = fn () => ($released[$this->id] ?? null)?->release();
         try {
             $part->defer(true, $release);
             $part->defer(false, $release);
@@ -89,7 +90,7 @@ final class HeldLock extends Lock
     }
 
     /** A lock in the joined database is a row of the transaction. */
-    private static function of(Repository $cache, object $lock): object
+    private static function of(Repository $cache, object $lock, mixed $name): object
     {
         $part = Current::$part;
         if (!$part?->isOpen() || !$lock instanceof Lock || $part->includes($cache)) {
@@ -97,6 +98,6 @@ final class HeldLock extends Lock
         }
         self::$released ??= new WeakMap();
         $id = spl_object_id($cache->getStore()) . " $lock->name";
-        return Str::contains($lock->name, self::OF_LARAVEL) ? $lock : new self($lock, $id);
+        return is_string($name) && Str::startsWith($name, self::OF_LARAVEL) ? $lock : new self($lock, $id);
     }
 }

@@ -5,6 +5,7 @@ that the work has written may have rows that never commit.
 
 import functools
 import inspect
+import threading
 from collections.abc import Callable
 from typing import Any, Literal
 from weakref import WeakKeyDictionary
@@ -15,7 +16,7 @@ from django.utils.module_loading import import_string
 
 from .._core.context import JoinedRequest, current_request
 
-# A key that `add` has written serves as a lock, which another request may hold after the decision.
+# A key that `add` or django-redis's `nx` has written serves as a lock, which another request may hold later.
 type Change = Literal["write", "deletion", "lock"]
 # A cache or its alias, a key, and its version. Without a key it stands for all of them.
 type Entry = tuple[Any, Any, int | None]
@@ -29,8 +30,8 @@ CHANGES: dict[str, Change] = {
     "delete_many": "deletion",
     "clear": "deletion",
 }
-# Sessions and the throttles of Django REST framework hold no rows.
-OF_REQUESTS = ("django.contrib.sessions.", "throttle_")
+# Sessions and the throttles of Django REST framework and allauth hold no rows.
+OF_REQUESTS = ("django.contrib.sessions.", "throttle_", "allauth:")
 
 _last_changes: WeakKeyDictionary[JoinedRequest, dict[Entry, Change]] = WeakKeyDictionary()
 
@@ -62,7 +63,7 @@ def _noting(name: str, plain: Callable[..., Any]) -> Callable[..., Any]:
         # A hit leaves the entry as it is, which may be another request's old value.
         if name != "get_or_set" or not cache.has_key(first, version=version):
             for key in first or () if name.endswith("_many") else [first]:
-                _note(request, (_alias_of(cache), key, version), CHANGES[name])
+                _note(request, (_alias_of(cache), key, version), "lock" if options.get("nx") else CHANGES[name])
         return plain(cache, *args, **options)
 
     return noting
@@ -80,6 +81,9 @@ def _note(request: JoinedRequest, entry: Entry, change: Change) -> None:
     if change != "lock" and all(each == "lock" for each in changes.values()):
         request.add_hook("committed", lambda: _evict(changes, has_committed=True))
         request.add_hook("aborted", lambda: _evict(changes, has_committed=False))
+        done = request.evictions_done = threading.Event()
+        request.add_hook("committed", done.set)
+        request.add_hook("aborted", done.set)
     changes[entry] = change
 
 

@@ -129,7 +129,7 @@ class Call:
     def _judge(self, answer: Answer) -> None:
         calls = self._scope.calls
         status = counted_status(answer.status, answer.hides_failure)
-        if 300 <= answer.status < 400 and (target := address_of(answer.location)):
+        if self._may_write and 300 <= answer.status < 400 and (target := address_of(answer.location)):
             calls.redirected_to.add(target._replace(path=""))
         if not is_failed_call(status, self._accepted):
             return

@@ -26,8 +26,8 @@ def name_services(services: Services | None) -> None:
     if not isinstance(given, Mapping) or not all(isinstance(each, str) for each in given):
         raise NemconError("INVALID_REQUEST", MISTAKE)
     named = {checked_address(address): _named_service(address, entry) for address, entry in given.items()}
-    if named:
-        _watch_clients()
+    # Without any address the usual clients still mark their writes, which an enlisted service then refuses.
+    _watch_clients(CLIENTS if named else ("urllib", "httpx"))
     named_services.update(named)
 
 
@@ -40,8 +40,8 @@ def _named_service(address: str, entry: object) -> NamedService:
 
 
 @functools.cache
-def _watch_clients() -> None:
-    for package in CLIENTS:
+def _watch_clients(packages: tuple[str, ...]) -> None:
+    for package in packages:
         # A client that can't be imported, such as pycurl without its libcurl, makes no calls.
         with suppress(ImportError):
             _intercept(package)

@@ -3,9 +3,10 @@
 import functools
 from typing import Any
 
-from aiohttp import BaseConnector
+from aiohttp import BaseConnector, ClientResponse
 
-from .marks import CONTEXT_HEADER, mark_of
+from .._errors import FAILURE_HEADER
+from .marks import CONTEXT_HEADER, mark_of, note_answer
 from .services import call_to
 
 
@@ -21,4 +22,13 @@ def intercept() -> None:
             req.headers[CONTEXT_HEADER] = mark
         return await plain(connector, req, *args, **kwargs)
 
-    connectors.connect = connect
+    responses: Any = ClientResponse
+    plain_start = responses.start
+
+    @functools.wraps(plain_start)
+    async def start(response: Any, *args: Any, **kwargs: Any) -> Any:
+        started = await plain_start(response, *args, **kwargs)
+        note_answer(response.request_info.headers.get(CONTEXT_HEADER), response.headers.get(FAILURE_HEADER))
+        return started
+
+    connectors.connect, responses.start = connect, start

@@ -2,6 +2,7 @@
 
 import functools
 import inspect
+import threading
 import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
@@ -40,6 +41,8 @@ class JoinedRequest(ABC):
     rollback_cause: NemconError | None = None
     # Whether other parts of the transaction may have run within this one.
     may_have_invited = False
+    # It is set once the caches have followed the decision. None: the request has changed none.
+    evictions_done: threading.Event | None = None
 
     def note_failed_block(self, name: str, error: BaseException) -> None:
         if self.rollback_cause is None:

@@ -13,6 +13,7 @@ from .._scope.scope import Scope
 # Enters the scope with the ticket, and runs the application's work there.
 type ScopedWork[T] = Callable[[Scope, str, Transaction], T]
 
+EVICTIONS_S = 5
 FRAMEWORKS = ("django", "starlette", "werkzeug")
 
 
@@ -22,8 +23,12 @@ class _FailedResponse(Exception):
 
 def judged[T](scope: Scope, result: T) -> T:
     """Work that returns its framework's response is judged by that status (docs/use/aborts.md#what-a-status-does)."""
-    is_of_framework = any(kind.__module__.partition(".")[0] in FRAMEWORKS for kind in type(result).__mro__)
-    status = getattr(result, "status_code", 200) if is_of_framework and hasattr(result, "set_cookie") else 200
+    # Flask also takes a tuple of a response, its status and its headers.
+    response, *rest = result if type(result) is tuple and result else (result,)
+    is_of_framework = any(kind.__module__.partition(".")[0] in FRAMEWORKS for kind in type(response).__mro__)
+    status = 200
+    if is_of_framework and hasattr(response, "set_cookie"):
+        status = rest[0] if rest and isinstance(rest[0], int) else getattr(response, "status_code", 200)
     if status >= (400 if scope.calls.may_have_written else 500):
         raise _FailedResponse(result)
     return result
@@ -58,6 +63,7 @@ def transact_own[T](
     fingerprint: str | None = None,
 ) -> T:
     participant = participant_of(source)
+    scopes: list[Scope] = []
 
     def run(transaction: Transaction) -> T:
         if before_join is not None:
@@ -65,6 +71,7 @@ def transact_own[T](
         branch = transaction.on(participant)
         ticket = branch._new_ticket()
         scope = Scope(source, own=branch)
+        scopes.append(scope)
         try:
             return work(scope, ticket, transaction)
         except Exception as error:
@@ -89,3 +96,8 @@ def transact_own[T](
     except _FailedResponse as failed:
         response: T = failed.args[0]
         return response
+    finally:
+        # A later eviction would delete what the caller writes next.
+        for each in scopes:
+            if each.evictions_done is not None:
+                each.evictions_done.wait(EVICTIONS_S)

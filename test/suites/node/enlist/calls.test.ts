@@ -184,6 +184,15 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
     expect(await items()).toBe("");
   });
 
+  test("a caller without the option services does not write to an open service", async () => {
+    const { callee, enlisted, asCaller, items } = open();
+    const url = await serveHttp((request, response) =>
+      callee.service.middleware(request, response, () => callee.put("a").then(() => response.end())),
+    );
+    await expect(enlisted(asCaller).service.transact(() => POSTS["fetch"]!(url, ""))).rejects.toThrow("Name that");
+    expect(await items()).toBe("");
+  });
+
   test.for(Object.keys(POSTS))("a write by %s says whether it belongs to a transaction", async (client) => {
     const { enlisted, naming, items } = open();
     const serve = (plain: boolean) => {
@@ -203,6 +212,7 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
 
   test.for(["at once", "after its body"])("a route in front of the middleware can't write %s", async (when) => {
     const { callee, naming, items } = open();
+    const late = Promise.withResolvers<unknown>();
     const url = await serveHttp((request, response) => {
       const write = () =>
         callee.put(request.url!.slice(1)).then(
@@ -210,13 +220,18 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
           (error) => response.writeHead(500, { "nemcon-failure": `OPERATION_FAILED ${error.message}` }).end(),
         );
       if (request.url === "/joined") callee.service.middleware(request, response, write);
-      else if (when === "at once") void write();
+      else if (request.url === "/late") {
+        const answered = once(response.end(), "close");
+        late.resolve(answered.then(() => callee.put("late")).catch(String));
+      } else if (when === "at once") void write();
       else request.resume().on("end", write);
     });
     const { service } = naming({ [url]: "called" });
     const post = (path: string) => POSTS["fetch"]!(url + path, "body");
     expect(await service.transact(() => post("/joined"))).toMatchObject({ kind: "committed" });
     expect(await service.transact(() => post("/early"))).toMatchObject({ detail: saying("has not joined") });
+    expect(await service.transact(() => post("/late"))).toMatchObject({ kind: "aborted" });
+    expect(await late.promise).toEqual(saying("has not joined"));
     // This request has the same connection.
     expect([await post("/plain"), await items()]).toEqual([200, "joined,plain"]);
   });

@@ -19,7 +19,7 @@ def sell(text, context):
             connection.exec_driver_sql("INSERT INTO item VALUES (%s)", (text.decode(),))
         return sell_there(text)
 
-    return service.atomic(work)
+    return service.atomic(work, attempts=2)
 
 
 methods = {"Sell": grpc.unary_unary_rpc_method_handler(sell)}

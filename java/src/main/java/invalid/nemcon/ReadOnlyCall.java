@@ -16,7 +16,7 @@ final class ReadOnlyCall {
           "INVALID_REQUEST",
           "This call is made within a transaction, and has no ticket, so it would commit alone."
               + " Name this service in the caller's NEMCON_SERVICES, send the call to a --call port"
-              + " of the caller's sidecar, or give it the context none.");
+              + " of the caller's sidecar, or make it in outside.");
 
   /** It is null once the request has ended, since the container uses it again. */
   private HttpServletResponse response;
