@@ -48,7 +48,7 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
   function open(options: EnlistOptions = {}) {
     const own = shop();
     const callee = own.enlisted({ independentCalls: true, ...options });
-    const naming = (services: Record<string, string>) =>
+    const naming = (services: EnlistOptions["services"]) =>
       patchingHttp(() => own.enlisted({ ...own.asCaller, services }));
     return { ...own, callee, naming };
   }
@@ -226,7 +226,8 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
       } else if (when === "at once") void write();
       else request.resume().on("end", write);
     });
-    const { service } = naming({ [url]: "called" });
+    // The probe of one route proves them all.
+    const { service } = naming({ [url]: { participant: "called", probe: false } });
     const post = (path: string) => POSTS["fetch"]!(url + path, "body");
     expect(await service.transact(() => post("/joined"))).toMatchObject({ kind: "committed" });
     expect(await service.transact(() => post("/early"))).toMatchObject({ detail: saying("has not joined") });
