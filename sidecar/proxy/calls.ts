@@ -67,8 +67,7 @@ export class Calls {
     }
     if (context === READ_ONLY) {
       if (mayWrite(call.method ?? "")) return send(response, WITHOUT_TICKET);
-      const headers = [...headersForCallee(call, this.callee.origin), CONTEXT_HEADER, READ_ONLY];
-      return this.callee.stream(call, headers, response);
+      return this.pass(call, READ_ONLY, response);
     }
     const run = this.runs.open.get(context);
     if (run !== undefined) {
@@ -81,12 +80,17 @@ export class Calls {
     }
     const mayPassWithoutTicket = context === NO_TRANSACTION || (await this.runs.hasCommitted(context));
     if (mayPassWithoutTicket === null) this.refuseStray(call, response, UNKNOWN_CONTEXT);
-    else if (mayPassWithoutTicket) this.callee.stream(call, headersForCallee(call, this.callee.origin), response);
+    else if (mayPassWithoutTicket) this.pass(call, NO_TRANSACTION, response);
     else send(response, NOT_SENT);
   }
 
   close(): void {
     this.callee.close();
+  }
+
+  /** A service that only joins takes a write without a ticket only if its context is `none`. */
+  private pass(call: IncomingMessage, context: string, response: ServerResponse): void {
+    this.callee.stream(call, [...headersForCallee(call, this.callee.origin), CONTEXT_HEADER, context], response);
   }
 
   /** The call may belong to any open request, which may swallow the refusal. */

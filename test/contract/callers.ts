@@ -180,7 +180,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
   });
 
   test("a key that comes again with another fingerprint is refused, and runs nothing", async () => {
-    const order = (fingerprint: string) => outcomeOf([add("a")], { key: "order 3", fingerprint });
+    const order = (fingerprint: string) => outcomeOf([add("a")], { key: "cart 1", fingerprint });
     expect(await order("one lamp")).toMatchObject({ ended: "committed", items: "orders.a" });
     expect(await order("two lamps")).toMatchObject({ ended: "KEY_REUSED", runs: 0, items: "" });
     expect(await order("one lamp")).toMatchObject({ ended: "committed", runs: 0, items: "" });

@@ -9,7 +9,7 @@ import { ownFolder, startService } from "../../support/programs.ts";
 
 /** For a port and a path: what sends a request, and returns its status with its failure or its body. */
 const postTo = (port: string) => (path: string) => async (ticket?: string) => {
-  const headers = ticket === undefined ? {} : { "Nemcon-Ticket": ticket };
+  const headers = ticket === undefined ? { "Nemcon-Context": "none" } : { "Nemcon-Ticket": ticket };
   const response = await fetch(`http://127.0.0.1:${port}/${path}`, { method: "POST", headers });
   return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
 };
