@@ -13,15 +13,11 @@ const SERIALIZED = '{"$nemcon":1,"v8":';
 
 /** @param json the result as JSON @throws NemconError INVALID_REQUEST if a repeat would get something else */
 export function storedForm(result: unknown, json: string): string {
-  let field = differenceOf(result, resultIn(json), "result");
-  if (field === null) return json;
-  try {
-    const text = `${SERIALIZED}"${serialize(result).toString("base64")}"${result instanceof Result ? ',"isResult":true' : ""}}`;
-    field = differenceOf(result, resultIn(text), "result");
-    if (field === null) return text;
-  } catch {
-    // It has a function or an object of the runtime, and the difference of its JSON is named.
-  }
+  if (isSame(result, resultIn(json))) return json;
+  const isResult = result instanceof Result;
+  const field = lostField(isResult ? { ...result } : result, "result");
+  if (field === null)
+    return `${SERIALIZED}"${serialize(result).toString("base64")}"${isResult ? ',"isResult":true' : ""}}`;
   throw new NemconError(
     "INVALID_REQUEST",
     `With a key the work's result is stored, and a repeat would get another ${field}. Return plain objects, arrays, dates, maps and bigints, and no instance of another class.`,
@@ -37,15 +33,24 @@ export function resultIn(stored: string): unknown {
   return isResult ? Object.setPrototypeOf(value, Result.prototype) : value;
 }
 
-/** A field that is undefined counts as a missing one. @returns the path of the first difference; null: there is none */
-function differenceOf(first: unknown, repeat: unknown, path: string): string | null {
-  const isList = isPlainList(first) && isPlainList(repeat);
-  if (!isList && !(isPlain(first) && isPlain(repeat))) return isDeepStrictEqual(first, repeat) ? null : path;
-  for (const [name, value] of Object.entries(first as object)) {
-    const field = differenceOf(value, Reflect.get(repeat as object, name), `${path}.${name}`);
-    if (field !== null) return field;
+/** A field that is undefined counts as a missing one. */
+function isSame(first: unknown, repeat: unknown): boolean {
+  if (![isPlainList, isPlain].some((is) => is(first) && is(repeat))) return isDeepStrictEqual(first, repeat);
+  return Object.entries(first as object).every(([name, value]) => isSame(value, Reflect.get(repeat as object, name)));
+}
+
+/** @returns the path of the first value that the serializer would change; null: it keeps all */
+function lostField(value: unknown, path: string): string | null {
+  if (isPlainList(value) || isPlain(value)) {
+    const fields = Object.entries(value as object).values();
+    return fields.map(([name, each]) => lostField(each, `${path}.${name}`)).find((each) => each !== null) ?? null;
   }
-  return null;
+  try {
+    return isDeepStrictEqual(value, deserialize(serialize(value))) ? null : path;
+  } catch {
+    // It has a function, or an object of the runtime.
+    return path;
+  }
 }
 
 /** Only the prototype of `Array` is itself an array, so an instance of a subclass is none. */

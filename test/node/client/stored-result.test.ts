@@ -28,6 +28,8 @@ class Price {
 test.each([
   [{ lines: [{ at: new Date(0), price: new Price() }] }, "result.lines.0.price."],
   [new Response("Placed."), "another result."],
+  [{ id: 7n, total: { toJSON: () => "1.50" } }, "another result.total.toJSON"],
+  [{ rows: new (class Rows extends Array {})() }, "another result.rows"],
   [{ id: 1, cancel: () => 1 }, "result.cancel."],
 ])("%o is refused, with the name of its field", (result, field) => {
   expect(() => store(result)).toThrow(field);
