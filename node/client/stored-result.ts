@@ -15,7 +15,7 @@ const SERIALIZED = '{"$nemcon":1,"v8":';
 export function storedForm(result: unknown, json: string): string {
   if (isSame(result, resultIn(json))) return json;
   const isResult = result instanceof Result;
-  const field = lostField(isResult ? { ...result } : result, "result");
+  const field = isResult ? lostField(result.rows, "result.rows") : lostField(result, "result");
   if (field === null)
     return `${SERIALIZED}"${serialize(result).toString("base64")}"${isResult ? ',"isResult":true' : ""}}`;
   throw new NemconError(

@@ -173,8 +173,8 @@ function atomicRequestOf(pool: EnlistedPool, subject: object): AnswerRequest | n
 }
 
 /** Express takes the prefix of a mounted router out of `url`. */
-function pathOf(request: IncomingMessage): string {
-  return String(propertyOf(request, "originalUrl") ?? request.url);
+function pathOf(request: IncomingMessage & { readonly originalUrl?: string }): string {
+  return request.originalUrl ?? request.url ?? "";
 }
 
 function serveNode(served: Served, exchange: NodeExchange, next: () => unknown): void {

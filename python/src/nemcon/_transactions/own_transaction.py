@@ -24,7 +24,8 @@ class _FailedResponse(Exception):
 def judged[T](scope: Scope, result: T) -> T:
     """Work that returns its framework's response is judged by that status (docs/use/aborts.md#what-a-status-does)."""
     # Flask also takes a tuple of a response, its status and its headers.
-    response, *rest = result if type(result) is tuple and result else (result,)
+    parts: tuple[object, ...] = result if isinstance(result, tuple) and result else (result,)
+    response, *rest = parts
     is_of_framework = any(kind.__module__.partition(".")[0] in FRAMEWORKS for kind in type(response).__mro__)
     status = 200
     if is_of_framework and hasattr(response, "set_cookie"):

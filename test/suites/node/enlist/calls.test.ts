@@ -224,7 +224,7 @@ describe.skipIf(isMissing("postgres"))("calls", () => {
         const answered = once(response.end(), "close");
         late.resolve(answered.then(() => callee.put("late")).catch(String));
       } else if (when === "at once") void write();
-      else request.resume().on("end", write);
+      else request.resume().on("end", () => void write());
     });
     // The probe of one route proves them all.
     const { service } = naming({ [url]: { participant: "called", probe: false } });

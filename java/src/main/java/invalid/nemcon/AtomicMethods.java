@@ -114,7 +114,8 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
   /** Two methods that use one id as their key must not be taken for repeats of each other. */
   private String fingerprintOf(Atomic atomic, Method method, MethodInvocation call) {
     var types = Arrays.stream(method.getParameterTypes()).map(Class::getSimpleName).toList();
-    var name = AopUtils.getTargetClass(call.getThis()).getSimpleName() + "." + method.getName() + types;
+    var name =
+        AopUtils.getTargetClass(call.getThis()).getSimpleName() + "." + method.getName() + types;
     if (atomic.fingerprint().isEmpty()) {
       return atomic.key().isEmpty() ? "" : name;
     }
