@@ -120,7 +120,7 @@ describe("tickets that come with the begin", () => {
     const { cluster, order, entries } = await shop();
     cluster.kill("b", "now", { downMs: 12_000 });
     await cluster.run(8_000);
-    expect(await order({ attempts: 1 })).toMatchObject({ kind: "aborted", reason: "PARTICIPANT_UNREACHABLE" });
+    expect(await order({ timeoutMs: 1_000 })).toMatchObject({ kind: "aborted", reason: "PARTICIPANT_UNREACHABLE" });
     expect([(await order({ timeoutMs: 30_000 })).kind, await entries()]).toEqual(["committed", [1, 1]]);
   });
 
