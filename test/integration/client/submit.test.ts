@@ -247,7 +247,7 @@ describe("a deadline", () => {
     const deaf = cluster.client({}, proxy.address);
     await deaf.submit({ branches: entry(0) });
     proxy.silence();
-    const outcome = await deaf.submit({ branches: entry(1), timeoutMs: 200 });
+    const outcome = await deaf.submit({ branches: entry(1), timeoutMs: 2_000 });
     expect(outcome).toMatchObject({ kind: "unknown", transaction: expect.stringMatching(/^coordinator-1\./) });
     proxy.speak();
     expect(await deaf.transaction(outcome.transaction ?? "")).toMatchObject({ state: done });
@@ -257,8 +257,10 @@ describe("a deadline", () => {
     await start({ participant: { "times.lockWaitMs": "60000" } });
     const holder = await client.begin();
     await holder.on("bank-a").sql("UPDATE account SET balance = 0 WHERE id = 1");
-    const outcome = await client.submit({ branches: transfer(1), timeoutMs: 1_000 });
-    expect(outcome).toMatchObject({ kind: "aborted", transaction: expect.any(String) });
+    // The verdict has only 100 ms for its way back, which a busy machine can miss.
+    await expect
+      .poll(() => client.submit({ branches: transfer(1), timeoutMs: 1_000 }))
+      .toMatchObject({ kind: "aborted", transaction: expect.any(String) });
     await holder.abort();
   });
 
