@@ -12,10 +12,16 @@ const root = fileURLToPath(new URL("../", import.meta.url));
 const folder = join(root, "node_modules", ".cache", "command");
 /** A file's name follows from its content, so that runs can share the folder, and V8's compile cache stays valid. */
 const NAMES = "[name]-[hash].mjs";
-/** Packages that have native code, or that few commands load. */
-const APART = /^(better-sqlite3|koffi|pg|mariadb|selfsigned|jsonc-parser|@nats-io|@opentelemetry)($|\/)/;
+/** Packages that have native code, or that few commands load, and those that `pg` only tries. */
+const APART = /^(better-sqlite3|koffi|pg-native|pg-cloudflare|selfsigned|jsonc-parser|@nats-io|@opentelemetry)($|\/)/;
 /** How `dev`, `compare` and `bench` find the command with which they start servers. */
 const OWN_COMMAND = /import\.meta\.url\.endsWith\("\.ts"\) \? "[./]+cli\/main\.ts" : "[./]+cli\/main\.js"/g;
+
+/** proto-loader describes each message for reflection, which takes a quarter of a start. nemcon has its own descriptors. */
+const DESCRIPTORS = /protobufjs[\\/]ext[\\/]descriptor([\\/]index)?\.js$/;
+const NO_DESCRIPTORS = `const { Root, Type, Enum } = require("protobufjs");
+Root.prototype.toDescriptor = () => ({ file: [] });
+Type.prototype.toDescriptor = Enum.prototype.toDescriptor = () => ({ $type: { toObject: () => ({}) } });`;
 
 /** Lets a module find the files beside its source, and the joined command. */
 function inItsPlace(code: string, file: string): string {
@@ -31,7 +37,10 @@ export async function setup(): Promise<void> {
     platform: "node",
     external: APART,
     logLevel: "silent",
-    plugins: [{ name: "keep places", transform: inItsPlace }],
+    plugins: [
+      { name: "no descriptors", load: (file) => (DESCRIPTORS.test(file) ? NO_DESCRIPTORS : null) },
+      { name: "keep places", transform: inItsPlace },
+    ],
   });
   const { output } = await built.generate({ format: "esm", entryFileNames: NAMES, chunkFileNames: NAMES });
   await built.close();
