@@ -5,6 +5,9 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"slices"
+
+	"nemcon.invalid/nemcon/internal/sqltext"
 )
 
 // A connection is what database/sql takes for a connection. It sends each statement to the part of its context, or over
@@ -113,10 +116,10 @@ func (c *connection) admitPlainly(ctx context.Context, current *scope, text stri
 	if current == nil || !current.limitsPlainStatements() {
 		return nil
 	}
-	if err := c.learnDialect(ctx); err != nil {
+	facts, err := c.readPlain(ctx, text)
+	if err != nil {
 		return err
 	}
-	facts := c.db.dialect.Load().read(text)
 	if current.readOnly != nil {
 		return current.readOnly.admit(facts)
 	}
@@ -124,6 +127,28 @@ func (c *connection) admitPlainly(ctx context.Context, current *scope, text stri
 		return err
 	}
 	return current.part.awaitCommit(ctx)
+}
+
+// readPlain counts the functions that may write among the text's writes.
+func (c *connection) readPlain(ctx context.Context, text string) (facts sqltext.Facts, err error) {
+	if err := c.learnDialect(ctx); err != nil {
+		return facts, err
+	}
+	known := c.db.dialect.Load()
+	facts = known.read(text)
+	addFunctions := func(real sender) error {
+		functions, err := known.writingFunctions(ctx, real, facts.Calls)
+		facts.Writes = slices.Concat(facts.Writes, functions)
+		return err
+	}
+	switch {
+	case len(facts.Calls) == 0:
+	case c.plain != nil:
+		err = addFunctions(c.plain.real)
+	default:
+		err = c.onRealConnection(ctx, func(real *sql.Conn) error { return addFunctions(real) })
+	}
+	return facts, err
 }
 
 func (c *connection) learnDialect(ctx context.Context) error {

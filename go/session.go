@@ -61,6 +61,8 @@ type dialect struct {
 	read func(text string) sqltext.Facts
 	// begin is a part's first statement. It changes nothing, so another connection may try after any error.
 	begin func(ctx context.Context, held *heldConnection, ticket string) (joiner, error)
+
+	functionsSQL string
 }
 
 // A joiner joins on its connection, or else gives that connection back.
@@ -77,12 +79,12 @@ func askForDialect(ctx context.Context, real *sql.Conn) (*dialect, error) {
 	}
 	// PostgreSQL begins with its name, and MySQL and MariaDB with their number.
 	if strings.IndexAny(version, "0123456789") != 0 {
-		return &dialect{sqltext.Read, beginOnPostgres}, nil
+		return &dialect{sqltext.Read, beginOnPostgres, postgresFunctionsSQL}, nil
 	}
 	if err := real.QueryRowContext(ctx, "SELECT @@sql_mode").Scan(&sqlMode); err != nil {
 		return nil, err
 	}
-	return &dialect{sqltext.MySQLIn(sqlMode).Read, beginOnMySQL}, nil
+	return &dialect{sqltext.MySQLIn(sqlMode).Read, beginOnMySQL, mySQLFunctionsSQL}, nil
 }
 
 func openSession(ctx context.Context, db *database, ticket string) (session, *Failure) {

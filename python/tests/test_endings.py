@@ -13,11 +13,14 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 from urllib.error import HTTPError
+from urllib.request import Request
 
+import fastapi
+import flask
 import psycopg
 import pytest
 from django import db
-from sqlalchemy import NullPool, event, text
+from sqlalchemy import NullPool, create_engine, event, text
 from sqlalchemy.ext.asyncio import create_async_engine
 from stacks import (
     DATABASE,
@@ -31,6 +34,8 @@ from stacks import (
     admin,
     alias,
     sell,
+    serve_asgi,
+    serve_wsgi,
     sold,
     url_for,
     urlopen,
@@ -106,6 +111,43 @@ def test_a_get_without_its_ticket_reports_a_refused_write_that_it_has_caught(sta
             stack.auto(sell("a"))
 
     assert [get(lambda: stack.auto("SELECT 1")), get(write), sold()] == [(200, False), (500, True), []]
+
+
+@pytest.mark.parametrize("framework", ["flask", "fastapi"])
+def test_a_route_outside_the_middleware_does_not_write_with_a_ticket(sync_api: Alchemy, framework: str) -> None:
+    def outer() -> str:
+        with nemcon.outside():
+            sync_api.auto(sell("outside"))
+        try:
+            sync_api.auto(sell("alone"))
+        except nemcon.NemconError as refusal:
+            return str(refusal)
+        return "written"
+
+    app: Any = flask.Flask(__name__) if framework == "flask" else fastapi.FastAPI()
+    sync_api.service.wsgi(flask.Flask("the one that joins"))
+    app.post("/outer")(outer)
+    url = (serve_wsgi if framework == "flask" else serve_asgi)(app)
+
+    def post(headers: dict[str, str]) -> tuple[str, list[str]]:
+        with urlopen(Request(f"{url}/outer", method="POST", headers=headers)) as response:
+            return response.read().decode(), sorted(sold())
+
+    answer, rows = post({"Nemcon-Ticket": "any"})
+    assert ("has not joined" in answer, rows) == (True, ["outside"])
+    assert post({})[1] == ["alone", "outside"]
+
+
+def test_a_function_that_may_write_is_refused_through_another_engine(sync_api: Alchemy) -> None:
+    other = create_engine(sync_api.engine.url, poolclass=NullPool, isolation_level="AUTOCOMMIT")
+
+    def select(sql: str) -> None:
+        with other.connect() as connection:
+            connection.exec_driver_sql(sql)
+
+    select(f"CREATE OR REPLACE FUNCTION sell_one() RETURNS void LANGUAGE sql AS $$ {sell('a')} $$")
+    sync_api.aborts(lambda: select("SELECT sell_one()"), "another engine")
+    assert sync_api.order(lambda: select("SELECT random()"))[0] == 200
 
 
 def test_join_raises_after_set_rollback_only(sync_api: Alchemy) -> None:

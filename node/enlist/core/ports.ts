@@ -63,6 +63,8 @@ export interface PoolDriver {
   setReadOnly(connection: object, isReadOnly: boolean): Promise<unknown>;
   /** Whether the database has refused a write because the transaction is read-only. */
   isRefusedWrite(error: unknown): boolean;
+  /** Asks on a real connection. @returns a row for each function that may write, with its name */
+  writingFunctions(connection: object): Promise<readonly (readonly (string | null)[])[]>;
 }
 
 /** A service's pool, without nemcon. */

@@ -25,9 +25,21 @@ export function refusesWrites({ strict = false }: EnlistOptions, context: WorkCo
   return isInClientTransact(context) || isReadOnlyCall(context) || (strict && isStray(context));
 }
 
-function refusalOf(statement: DriverStatement, context: WorkContext): Error | null {
-  if (isReadOnlyCall(context)) return writesByItsWords(statement) ? refuseWrite(context) : null;
-  return mayChangeData(statement) ? invalid(CLIENT_TRANSACT) : null;
+/** @throws if the statement may write */
+async function check(
+  statement: DriverStatement,
+  context: WorkContext,
+  driver: PoolDriver,
+  connection: object,
+): Promise<void> {
+  if (!isReadOnlyCall(context)) {
+    if (mayChangeData(statement)) throw invalid(CLIENT_TRANSACT);
+    return;
+  }
+  if (writesByItsWords(statement)) throw refuseWrite(context);
+  const { calls } = statement.facts;
+  const writing = calls.length === 0 ? [] : await driver.writingFunctions(connection);
+  if (writing.some(([name]) => calls.includes(name ?? ""))) throw refuseWrite(context);
 }
 
 /** @param isStrict whether the database refuses the writes. Otherwise their texts do, since a pooler would pass a setting on */
@@ -39,15 +51,20 @@ export async function readOnlyLoan(
 ): Promise<Loan> {
   const connection = await withoutContext(() => lender.take());
   const give = (isBroken: boolean): void => withoutContext(() => lender.give(connection, isBroken));
-  if (!isStrict || isReadOnlyCall(context))
+  if (!isStrict || isReadOnlyCall(context)) {
+    // A check may ask the database, and neither a later statement nor the release may overtake it.
+    let checked: Promise<unknown> = Promise.resolve();
     return {
       connection,
       run: (statement) => {
-        const refusal = refusalOf(statement, context);
-        return refusal === null ? statement.runOn(connection) : Promise.reject(refusal);
+        const passed = checked.then(() => check(statement, context, driver, connection));
+        const result = passed.then(() => statement.runOn(connection));
+        checked = passed.catch(() => undefined);
+        return result;
       },
-      release: give,
+      release: (isBroken) => void checked.then(() => give(isBroken)),
     };
+  }
   await driver.setReadOnly(connection, true).catch((thrown: unknown) => {
     give(true);
     throw thrown;

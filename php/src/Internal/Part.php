@@ -284,12 +284,13 @@ final class Part
 
     public function checkConnection(Database $db, string $sql): void
     {
+        $mayWrite = fn () => ($read = Sql::of($db, $sql))->mayWrite() || $read->callsWritingFunction($db);
         if ($this->state === PartState::Prepared && !$this->isAnswered && !headers_sent()) {
             $detail = "SQL between nemcon's middleware and the response can't join the transaction.";
             throw new Failure('INVALID_REQUEST', $detail);
         } elseif ($this->state !== PartState::Open) {
             // Terminable middleware, `defer` and `dispatchAfterResponse` write only after a commit.
-            if (Sql::of($db, $sql)->mayWrite() || $this->state === PartState::Prepared) {
+            if ($this->state === PartState::Prepared || ($this->state !== PartState::Committed && $mayWrite())) {
                 $this->decision() === PartState::Committed
                     || throw new Failure('INVALID_REQUEST', "The request's transaction has aborted.");
             }
@@ -299,7 +300,7 @@ final class Part
             return;
         } elseif ($db->getDatabaseName() === $this->db->getDatabaseName()) {
             $this->refuse("A second connection, as after DB::reconnect, is not in the request's transaction.");
-        } elseif (Sql::of($db, $sql)->mayWrite()) {
+        } elseif ($mayWrite()) {
             $remedy = 'Put it into DB::afterCommit, or name that connection in the setting independent_connections.';
             $this->refuse("A write to the database {$db->getName()} would commit alone. $remedy");
         }

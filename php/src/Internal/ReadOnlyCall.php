@@ -30,7 +30,8 @@ final class ReadOnlyCall
         }
         $sql = Sql::of($db, $text);
         // A query that only locks rows has the word UPDATE too.
-        if ($sql->mayWrite() && ($sql->tables()->writes() || !$sql->tables()->locks())) {
+        $writes = $sql->mayWrite() && ($sql->tables()->writes() || !$sql->tables()->locks());
+        if ($writes || $sql->callsWritingFunction($db)) {
             self::$hasRefusedWrite = true;
             throw new Failure('INVALID_REQUEST', self::REFUSAL);
         }

@@ -10,6 +10,7 @@ use Nemcon\Laravel\Internal\Sql\Dialect;
 use Nemcon\Laravel\Internal\Sql\Keywords;
 use Nemcon\Laravel\Internal\Sql\Lexer;
 use Nemcon\Laravel\Internal\Sql\Tables;
+use PDO;
 
 /**
  * What a text of SQL does, as far as its words tell. Views, functions and triggers are not looked into.
@@ -26,6 +27,11 @@ class Sql
         . '|proc|tables|views|settings|extension|sequences?|database|roles|locks|stat_\w+)$/';
     private const READING_VERBS = ['select', 'with', 'show', 'set', 'pragma'];
     private const WRITING_WORDS = ['into', 'update', 'delete'];
+    /** These give the names of the functions that may write (docs/internals/packages.md#functions-that-may-write). */
+    private const POSTGRES_FUNCTIONS = 'SELECT lower(proname) FROM pg_proc '
+        . "WHERE provolatile = 'v' AND oid >= 16384 OR proname = 'pg_notify'";
+    private const MYSQL_FUNCTIONS = 'SELECT LOWER(routine_name) FROM information_schema.routines '
+        . "WHERE routine_type = 'FUNCTION'";
 
     /** @var list<list<string>> the tokens of each statement that has any */
     protected array $statements;
@@ -139,6 +145,19 @@ class Sql
         return false;
     }
 
+    /** Asks the database that is about to run the text. */
+    public function callsWritingFunction(Database $db): bool
+    {
+        $query = match ($db->getDriverName()) {
+            'pgsql' => self::POSTGRES_FUNCTIONS,
+            'mysql', 'mariadb' => self::MYSQL_FUNCTIONS,
+            default => null,
+        };
+        $called = array_map(strtolower(...), array_merge(...array_map(self::calledFunctions(...), $this->statements)));
+        return $query && $called
+            && array_intersect($called, $db->getReadPdo()->query($query)->fetchAll(PDO::FETCH_COLUMN));
+    }
+
     /** Lets a subclass keep the places of tokens, which would take much memory in a bulk insert. */
     protected function noteToken(string $token, int $start, int $end): void
     {
@@ -147,13 +166,16 @@ class Sql
     /** @param list<string> $tokens */
     protected static function calledFunction(array $tokens, string $pattern): ?string
     {
-        foreach (array_keys($tokens, '(', true) as $at) {
-            $function = Lexer::name($tokens[$at - 1] ?? '') ?? '';
-            if (preg_match($pattern, $function)) {
-                return strtoupper($function);
-            }
-        }
-        return null;
+        return strtoupper(current(preg_grep($pattern, self::calledFunctions($tokens))) ?: '') ?: null;
+    }
+
+    /**
+     * @param list<string> $tokens
+     * @return array<string>
+     */
+    private static function calledFunctions(array $tokens): array
+    {
+        return array_filter(array_map(fn ($at) => Lexer::name($tokens[$at - 1] ?? ''), array_keys($tokens, '(', true)));
     }
 
     /** @return list<string> no tokens if the text has several statements */

@@ -199,7 +199,7 @@ module Nemcon
 
       if config.database == @db.pool.db_config.database
         refuse("A second connection, as of another thread, is not in the request's transaction.")
-      elsif Sql.of(other, text).may_write?
+      elsif may_write?(other, text)
         refuse("A write to the database #{config.name} would commit alone. Put it into Nemcon.after_commit, " \
                "or name that database in config.nemcon.independent_databases.")
       end
@@ -227,8 +227,13 @@ module Nemcon
       names.include?(config.name) && config.name != @db.pool.db_config.name
     end
 
+    def may_write?(connection, text)
+      sql = Sql.of(connection, text)
+      sql.may_write? || sql.calls_writing_function?(connection)
+    end
+
     def check_late_statement(connection, text)
-      return if committed? || !Sql.of(connection, text).may_write?
+      return if committed? || !may_write?(connection, text)
 
       Log.error("A thread's write is refused, since the transaction of its request has aborted.", transaction_id)
       raise Failure.new("INVALID_REQUEST", "The request's transaction has aborted.")

@@ -48,7 +48,9 @@ module Nemcon
     def check_read_only(connection, text)
       config = connection.pool.try(:db_config) if context == READ_ONLY
       return if !config || Rails.configuration.nemcon.independent_databases.map(&:to_s).include?(config.name)
-      return unless Sql.of(connection, text).writes?
+
+      sql = Sql.of(connection, text)
+      return unless sql.writes? || sql.calls_writing_function?(connection)
 
       @has_refused_write = true
       raise Middleware.bypassed_proxy

@@ -19,6 +19,11 @@ module Nemcon
     CATALOG = /\Apg_(class|attribute|attrdef|type|range|enum|index|indexes|constraint|namespace|
                      proc|tables|views|settings|extension|sequences?|database|roles|locks|stat_\w+)\z/x
     WRITING_WORDS = %w[into update delete].freeze
+    # These give the names of the functions that may write (docs/internals/packages.md#functions-that-may-write).
+    WRITING_FUNCTIONS = {
+      postgres: "SELECT lower(proname) FROM pg_proc WHERE provolatile = 'v' AND oid >= 16384 OR proname = 'pg_notify'",
+      mysql: "SELECT LOWER(routine_name) FROM information_schema.routines WHERE routine_type = 'FUNCTION'"
+    }.freeze
 
     def self.of(connection, text)
       case connection.adapter_name
@@ -29,6 +34,7 @@ module Nemcon
     end
 
     def initialize(text, dialect, modes = [])
+      @dialect = dialect
       @lexer = Lexer.new(text, dialect, modes)
       @statements = @lexer.statements.map { Keywords.new(_1).with_names_quoted }
     end
@@ -59,6 +65,14 @@ module Nemcon
     # As `may_write?`, except for a query that only locks rows.
     def writes? = may_write? && (tables.writes.any? || tables.locks.none?)
 
+    # Asks the database on the connection that is about to run the text.
+    def calls_writing_function?(connection)
+      called = @statements.flat_map { called_functions(_1) }.map(&:downcase)
+      return false if called.empty? || !connection.adapter_name.match?(/postg|mysql|trilogy/i)
+
+      connection.uncached { connection.select_values(WRITING_FUNCTIONS.fetch(@dialect), "SCHEMA") }.any? { called.include?(_1) }
+    end
+
     # The values that the text gives SQLite's PRAGMA foreign_keys.
     def foreign_keys_values
       @statements.select { _1.first == "pragma" }.flat_map { _1.each_cons(3).to_a }.filter_map do |name, sign, value|
@@ -78,9 +92,9 @@ module Nemcon
       tokens.first.upcase if UNSUPPORTED_VERBS.include?(tokens.first) && !savepoint_statement?(tokens)
     end
 
-    def called_function(tokens, pattern)
-      tokens.each_cons(2).filter_map { |token, after| Lexer.name(token) if after == "(" }.grep(pattern).first
-    end
+    def called_function(tokens, pattern) = called_functions(tokens).grep(pattern).first
+
+    def called_functions(tokens) = tokens.each_cons(2).filter_map { |token, after| Lexer.name(token) if after == "(" }
   end
   private_constant :Sql
 end

@@ -11,3 +11,4 @@ export { withNamesQuoted } from "./names.ts";
 export { notifyArgumentsIn } from "./notify.ts";
 export { isHarmlessSetting, settingChanges } from "./settings.ts";
 export { isSymbol, isWord, listAt, nameOf, type Dialect, type Token } from "./tokens.ts";
+export { WRITING_FUNCTIONS } from "./writing-functions.ts";

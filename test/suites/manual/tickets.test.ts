@@ -25,6 +25,14 @@ test("a service joins with its own connection, with the library, and over HTTP",
   await terminal.save(order.replaceAll(/\b3000\b/g, port), "order.mjs");
   expect(await terminal.run("node order.mjs")).toBe("committed \n");
 
+  const update = 'await db.query("UPDATE stock';
+  for (const ending of ["COMMIT", "ROLLBACK"]) {
+    const stray = order.replace(update, `await db.query("${ending}").catch(() => undefined); ${update}`);
+    await terminal.save(stray.replaceAll(/\b3000\b/g, port), "stray.mjs");
+    expect(await terminal.run("node stray.mjs")).toMatch(/^aborted /);
+    expect(await postgres.sql("stock", "TABLE stock")).toEqual([["4"]]);
+  }
+
   const joined = `await client.transact((own) => own.on("stock").invite(async (ticket) => { ${page("client.join")} }))`;
   await terminal.save(`${CLIENT}console.log((${joined}).kind);client.close();`, "join.mjs");
   expect(await terminal.run("node join.mjs")).toBe("committed\n");

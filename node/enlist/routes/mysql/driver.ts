@@ -1,6 +1,6 @@
 /** mysql2: the stand-in is a new connection of the service's own driver, whose socket leads to a loan. */
 
-import { mysql } from "../../../../runtime/databases/sql/index.ts";
+import { mysql, WRITING_FUNCTIONS } from "../../../../runtime/databases/sql/index.ts";
 import { propertyOf } from "../../properties.ts";
 import { connectionLike, type MysqlCommand, type PrivateMysqlConnection } from "../../packages/mysql2.ts";
 import { invalid } from "../../options.ts";
@@ -22,6 +22,7 @@ export const mysqlDriver: PoolDriver = {
   setReadOnly: (connection, isReadOnly) =>
     mysqlTextRows(connection as MysqlConnection, `SET SESSION TRANSACTION READ ${isReadOnly ? "ONLY" : "WRITE"}`),
   isRefusedWrite: (error) => propertyOf(error, "errno") === WRITE_IN_READ_ONLY,
+  writingFunctions: (connection) => mysqlTextRows(connection as MysqlConnection, WRITING_FUNCTIONS.mysql),
 };
 
 /** Runs a query of nemcon's own, and gives each value as text, whatever options the service has set. */

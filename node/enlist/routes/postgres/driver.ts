@@ -2,7 +2,7 @@
 
 import { EventEmitter } from "node:events";
 
-import { factsOf, postgres } from "../../../../runtime/databases/sql/index.ts";
+import { factsOf, postgres, WRITING_FUNCTIONS } from "../../../../runtime/databases/sql/index.ts";
 import { propertyOf } from "../../properties.ts";
 import { isOfPrisma, noteQueryOfOperation, WITHOUT_EXTENSION } from "../../packages/prisma.ts";
 import { currentScope } from "../../core/context.ts";
@@ -37,6 +37,7 @@ export const pgDriver: PoolDriver = {
   setReadOnly: (connection, isReadOnly) =>
     (connection as PgConnection).query(`SET default_transaction_read_only = ${isReadOnly ? "on" : "DEFAULT"}`),
   isRefusedWrite: (error) => propertyOf(error, "code") === "25006",
+  writingFunctions: (connection) => textRows(connection as PgConnection, WRITING_FUNCTIONS.postgres),
 };
 
 /** Runs a query of nemcon's own, and gives each value as text, whatever parsers the service has set. */

@@ -54,6 +54,7 @@ export function sqliteRoutes(lender: Lender, options: BranchOptions): [PoolDrive
     // Under PRAGMA query_only no transaction could take its turn, so the stand-in refuses writes itself.
     setReadOnly: () => Promise.resolve(),
     isRefusedWrite: () => false,
+    writingFunctions: () => Promise.resolve([]),
   };
   return [driver, sqlitePool(options, checkFile)];
 }

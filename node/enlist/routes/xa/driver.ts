@@ -2,7 +2,7 @@
 
 import { EventEmitter } from "node:events";
 
-import { factsOf, mysql, type Dialect } from "../../../../runtime/databases/sql/index.ts";
+import { factsOf, mysql, type Dialect, WRITING_FUNCTIONS } from "../../../../runtime/databases/sql/index.ts";
 import { propertyOf } from "../../properties.ts";
 import { SENDERS, type PooledMariadbConnection, type MariadbSender } from "../../packages/mariadb.ts";
 import { isOfPrisma, noteQueryOfOperation, WITHOUT_EXTENSION } from "../../packages/prisma.ts";
@@ -33,6 +33,7 @@ export const xaDriver: PoolDriver = {
   setReadOnly: (connection, isReadOnly) =>
     (connection as PooledMariadbConnection).query(`SET SESSION TRANSACTION READ ${isReadOnly ? "ONLY" : "WRITE"}`),
   isRefusedWrite: (error) => propertyOf(error, "errno") === WRITE_IN_READ_ONLY,
+  writingFunctions: (connection) => xaTextRows(connection as PooledMariadbConnection, WRITING_FUNCTIONS.mysql),
 };
 
 /** Runs a query of nemcon's own, and gives each value as text, whatever options the service has set. */

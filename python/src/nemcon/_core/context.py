@@ -122,6 +122,26 @@ place: ContextVar[Place] = ContextVar("nemcon", default=None)
 # The request that a block of `outside()` has left. Threads that the block starts do not inherit it.
 request_around: ContextVar[JoinedRequest | None] = ContextVar("nemcon_around", default=None)
 request_transactions: ContextVar[set[weakref.ref[Any]] | None] = ContextVar("nemcon_transactions", default=None)
+# It is set while a framework serves a request with a ticket, also for the tasks that this request has started.
+ticket_arrival: ContextVar[threading.Event | None] = ContextVar("nemcon_arrival", default=None)
+
+
+@contextmanager
+def arriving(has_ticket: bool) -> Iterator[None]:
+    """The event says that the request has ended."""
+    ended = threading.Event() if has_ticket else None
+    token = ticket_arrival.set(ended)
+    try:
+        yield
+    finally:
+        ticket_arrival.reset(token)
+        if ended is not None:
+            ended.set()
+
+
+def precedes_join() -> bool:
+    ended = ticket_arrival.get()
+    return place.get() is None and ended is not None and not ended.is_set()
 
 
 def current_request() -> JoinedRequest | None:

@@ -2,13 +2,14 @@
 
 from typing import Any
 
-from .._core.context import ClientAttempt, ReadOnlyCall, place, request_around
+from .._core.context import ClientAttempt, ReadOnlyCall, place, precedes_join, request_around
 from .._core.mysql_sql import mysql_facts_of
 from .._core.mysql_tokens import Quoting
 from .._core.source import Source
 from .._core.sql import Facts, facts_of, text_of
 from .._errors import NemconError
 from .._routes.replica import stale_table, stale_table_in_file, stale_table_on_mysql
+from .._routes.writing_functions import has_writing_function
 from .scope import Scope, current_scope
 
 FOREIGN_CONNECTION = (
@@ -24,6 +25,10 @@ OUTSIDE_ON_SQLITE = (
     "A write in nemcon.outside() would wait for its own request, since SQLite has one writer. "
     "Make it in after_decision, or in another file."
 )
+BEFORE_MIDDLEWARE = (
+    "This request has a ticket, and has not joined, so its write would commit alone. "
+    "Put nemcon's middleware before this code, or run it in nemcon.outside()."
+)
 STALE_TABLE_FINDERS = {"postgresql": stale_table, "mysql": stale_table_on_mysql, "sqlite": stale_table_in_file}
 
 
@@ -35,9 +40,11 @@ def check_unjoined(source: Source | None, query: Any, connection: Any, vendor: s
     scope = current_scope()
     if scope is None:
         here = place.get()
-        if isinstance(here, ReadOnlyCall) and _facts_of(query, connection, vendor).writes:
+        if isinstance(here, ReadOnlyCall) and _may_write(_facts_of(query, connection, vendor), vendor, cursors):
             raise here.refuse_write()
         if source is not None:
+            if precedes_join() and _may_write(_facts_of(query, connection, vendor), vendor, cursors):
+                raise NemconError("INVALID_REQUEST", BEFORE_MIDDLEWARE)
             _check_without_scope(source, query, connection)
     elif scope.source is source:
         refuse_foreign_connection(scope)
@@ -48,6 +55,10 @@ def check_unjoined(source: Source | None, query: Any, connection: Any, vendor: s
 def _facts_of(query: Any, connection: Any, vendor: str) -> Facts:
     text = text_of(query, connection)
     return mysql_facts_of(text, Quoting()) if vendor == "mysql" else facts_of(text)
+
+
+def _may_write(facts: Facts, vendor: str, cursors: Any) -> bool:
+    return facts.writes or has_writing_function(facts.calls, vendor, cursors)
 
 
 def refuse_foreign_connection(scope: Scope) -> None:
@@ -71,8 +82,8 @@ def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
 
 def _check_other_database(scope: Scope, facts: Facts, vendor: str, cursors: Any) -> None:
     part = scope.part
-    is_postgres = vendor == "postgresql"
-    if facts.writes or (is_postgres and (facts.notifies or part.route.notifications.may_notify(facts))):
+    notifies = vendor == "postgresql" and (facts.notifies or part.route.notifications.may_notify(facts))
+    if notifies or _may_write(facts, vendor, cursors):
         _only_after_commit(
             scope, "The ticket does not cover a write through another engine or alias. See nemcon.outside."
         )
