@@ -21,6 +21,7 @@ export const soakOnly: Readonly<Record<string, string>> = {
   "test/soak/compare-situations.test.ts": "Its verdicts need a machine that keeps up a fixed rate of transactions.",
   "test/soak/image.test.ts": "It builds the container image, which needs root and buildah.",
   "test/soak/install.test.ts": "It installs the package in eight ways, of which four build it first.",
+  "test/soak/simulated-files.test.ts": "It runs a thousand schedules under V8's coverage, and only checks a list.",
   "test/soak/spring-kafka.test.ts": "It downloads and starts Kafka, and waits for the timeout of each dead listener.",
   "test/soak/upgrade.test.ts":
     "It installs and runs the release before from git's history, which a shallow clone lacks.",

@@ -13,6 +13,7 @@ import { outboxDefinition } from "../support/outbox.ts";
 import { isAmong, rules, type ContractCase, type Implementations } from "./cases.ts";
 import { PLANNED_ABORT, play, requestsOf, type Played, type Stage } from "./play.ts";
 import type { Puppet } from "./puppet.ts";
+import { inSoak } from "../support/counts.ts";
 
 export const TABLES = {
   stock: "id int PRIMARY KEY, free int CHECK (free >= 0), version int DEFAULT 0",
@@ -163,7 +164,11 @@ export function describeContract(stage: SharedStage, implementation: Implementat
     if (own.length > 0)
       describe(`rule: ${rule}`, () => {
         test.for(own.map((each) => [each.case, each] as const))("%s", async ([, given]) => {
-          for (const joined of choicesOf(given)) await expectCase(stage, implementation, given, joined);
+          // The choice of none says more about a case than about a package, so outside the soak only Node makes it.
+          const isMade = (joined: number[]) => joined.length > 0 || inSoak || isAmong(implementation, ["own", "mysql"]);
+          const choices = choicesOf(given);
+          for (const joined of choices.length > 1 ? choices.filter(isMade) : choices)
+            await expectCase(stage, implementation, given, joined);
         });
       });
   }

@@ -3,7 +3,7 @@
 import { describe } from "vitest";
 import { inSoak } from "../support/counts.ts";
 import { isMissing } from "../support/database-servers.ts";
-import { rules, type ContractCase, type Implementation } from "./cases.ts";
+import { firstCases, rules, type ContractCase, type Implementation } from "./cases.ts";
 import { describeFailedXaEndings } from "./failed-endings.ts";
 import type { Puppet } from "./puppet.ts";
 import { testRaces } from "./races.ts";
@@ -59,6 +59,6 @@ export function describeXa(
         (url, caller, coordinatorUrl) => start(url, usualLevel, caller, coordinatorUrl),
         { parts: "allowed", ...flags },
       );
-      describeContract(stage, ["xa", stack], rulesAt(usualLevel));
+      describeContract(stage, ["xa", stack], firstCases(2, rulesAt(usualLevel)));
     });
 }

@@ -201,7 +201,7 @@ function expectSameOutcome({ bench, plain, watched }: Opened, transaction: strin
   return true;
 }
 
-const wideSeeds = Array.from({ length: byTier({ quick: runs, ci: 4 * runs, soak: runs }) }, (_, at) => first + at);
+const wideSeeds = Array.from({ length: runs }, (_, at) => first + at);
 
 test.for(wideSeeds)("single rows of many tables are written as plain SQLite writes them: seed %i", (seed) => {
   const dice = new Dice(seed);

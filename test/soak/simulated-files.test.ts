@@ -1,12 +1,11 @@
-/** not-simulated.ts says which shipped files no simulation runs, and which tests guard them. */
+/** test/lab/simulate/not-simulated.ts says which shipped files no simulation runs, and which tests guard them. */
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { inCi } from "../../support/counts.ts";
-import { notSimulated as rows } from "./not-simulated.ts";
+import { notSimulated as rows } from "../lab/simulate/not-simulated.ts";
 
-const root = new URL("../../../", import.meta.url);
+const root = new URL("../../", import.meta.url);
 /** All that serve transactions, and the command. Machines are explored, too. */
 const FOLDERS = "{acceptor,cli,client,coordinator,participant,runtime,trace}";
 
@@ -15,8 +14,8 @@ function hasCode(file: string): boolean {
   return /^(export )?((async )?function|(abstract )?class|const .*=>)/m.test(readFileSync(new URL(file, root), "utf8"));
 }
 
-test.runIf(inCi)("the list names exactly the files that no simulation runs, and tests that are there", () => {
-  const script = fileURLToPath(new URL("simulated-files.ts", import.meta.url));
+test("the list names exactly the files that no simulation runs, and tests that are there", () => {
+  const script = fileURLToPath(new URL("../lab/simulate/simulated-files.ts", import.meta.url));
   // V8 does not count the calls of functions that come from a compile cache.
   const env = { ...process.env, NODE_DISABLE_COMPILE_CACHE: "1" };
   const simulated = new Set(

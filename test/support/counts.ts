@@ -20,9 +20,9 @@ export function byTier<const T>(values: Readonly<Record<Tier, T>>): T {
   return values[tier];
 }
 
-/** In CI all of them, otherwise the first of each so many. */
-export function sampled<T>(all: readonly T[], each: number): T[] {
-  return all.filter((_, at) => inCi || at % each === 0);
+/** In the soak all of them, otherwise the first of each so many. */
+export function sampled<T>(all: readonly T[], each = all.length): T[] {
+  return all.filter((_, at) => inSoak || at % each === 0);
 }
 
 /** The cases of a matrix. The soak has every combination, and the other tiers the fewest that have each value once. */

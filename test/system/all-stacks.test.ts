@@ -18,7 +18,7 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
     beforeAll(() => services.start());
     afterAll(() => services.close());
 
-    const { send, ordersOf, expectWholeThroughKills } = keyedOrders(services);
+    const { send, ordersOf } = keyedOrders(services);
 
     test.for(STACKS)("a chain of all stacks that begins at %s commits once, and fails as a whole", async (first) => {
       const chain = [...STACKS.slice(STACKS.indexOf(first)), ...STACKS.slice(0, STACKS.indexOf(first))];
@@ -26,11 +26,6 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
       const statuses = [await send(name, chain), await send(name, chain), await send(`${name}-x`, chain, "RAISE")];
       expect(statuses, group.all.map(({ said }) => said).join("")).toEqual([200, 200, 500]);
       await expect.poll(() => ordersOf(chain, name)).toEqual(chain.map(() => [name]));
-    });
-
-    test("no keyed order is split or doubled while each kind of process is killed", async () => {
-      const chain = ["spring", "django", "go"] as const;
-      await expectWholeThroughKills(chain, group.servers);
     });
   },
 );

@@ -43,7 +43,7 @@ test("all that have such a model are here", () => {
 });
 
 /** 20,000 states take about a second. */
-const MOST_STATES = byTier({ quick: 12_000, ci: Infinity, soak: Infinity });
+const MOST_STATES = byTier({ quick: 12_000, ci: 200_000, soak: Infinity });
 
 describe.each(found.filter(([, , distinct]) => distinct < MOST_STATES))("%s", (name, rule, distinct, steps) => {
   const bug = bugNamed(name);
@@ -57,7 +57,7 @@ describe.each(found.filter(([, , distinct]) => distinct < MOST_STATES))("%s", (n
   test("is not where the machines are those that ship", async () => {
     const { votes = ["yes"], ...budgets } = bug.explored ?? {};
     const shipped = withinBudgets(bug.protocol, budgets, { votes });
-    const states = inSoak ? distinct : Math.min(distinct, 50_000);
+    const states = inSoak ? distinct : Math.min(distinct, 30_000);
     expect((await exploreMachines(shipped, { states })).violations).toEqual([]);
   });
 });

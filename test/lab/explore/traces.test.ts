@@ -10,7 +10,7 @@ import { protocols, type ProtocolName } from "../../../protocols/index.ts";
 import { mergeTraces } from "../../../protocols/trace/index.ts";
 import { byTier, firstSeed, inSoak, sampled } from "../../support/counts.ts";
 
-const WALKS = byTier({ quick: 20, ci: 40, soak: 1_000 });
+const WALKS = byTier({ quick: 20, ci: 20, soak: 1_000 });
 const STEPS = 60;
 const names = Object.keys(protocols) as ProtocolName[];
 

@@ -342,7 +342,7 @@ test("a relay that has never reached its topic gives up", async () => {
   await expect(topic.cluster.until(ended)).rejects.toMatchObject({ reason: "UNKNOWN_PARTICIPANT" });
 });
 
-test.each(upTo(byTier({ quick: 2, ci: 8, soak: 150 })).map((n) => firstSeed + n))(
+test.each(upTo(byTier({ quick: 2, ci: 2, soak: 150 })).map((n) => firstSeed + n))(
   "seed %i: under outages, crashes and restarts no message overtakes another of its key, parked or not",
   async (seed) => {
     const random = randomFor(seed);

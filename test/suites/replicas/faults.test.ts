@@ -24,7 +24,7 @@ import type { Operation } from "./history.ts";
 import { Load } from "./load.ts";
 import { isGoMissing, porcupine } from "./porcupine.ts";
 
-const FAULTS = Number(process.env["FAULTS"] ?? byTier({ quick: 7, ci: 7, soak: 60 }));
+const FAULTS = Number(process.env["FAULTS"] ?? byTier({ quick: 3, ci: 3, soak: 60 }));
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 

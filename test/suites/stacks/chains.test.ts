@@ -15,7 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { isFrameworkMissing } from "../../support/frameworks/launch.ts";
-import { byTier, inSoak } from "../../support/counts.ts";
+import { byTier, coveredWith, inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { eventually, RECOVERY_MS } from "../../support/processes/processes.ts";
 import { NAMES, RECIPES, Services, type Name } from "../../support/stacks/recipes.ts";
@@ -41,6 +41,8 @@ const chainsOf = (name: Name): Chain[] => [
   ["node", name, nextTo(name)],
   [nextTo(name), "node", name],
 ];
+/** Outside the soak, these six chains give each recipe each place. test/system/all-stacks.test.ts has Node's places. */
+const soundChainsOf = (name: Name): Chain[] => (inSoak ? chainsOf(name) : [[name, nextTo(name), nextTo(nextTo(name))]]);
 const ending =
   (where: number, step: string): Twist =>
   (steps, place) =>
@@ -109,7 +111,7 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
     );
 
     describe.each(RECIPES)("with %s", (recipe) => {
-      test.each(chainsOf(recipe).map((chain) => [chain.join(", "), chain] as const))(
+      test.each(soundChainsOf(recipe).map((chain) => [chain.join(", "), chain] as const))(
         "%s commits once, and fails as a whole",
         async (_name, chain) => {
           const name = randomUUID();
@@ -236,6 +238,15 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
           const [response] = (await once(sent, "response")) as [IncomingMessage];
           return `${response.resume().statusCode} ${String(response.headers["nemcon-failure"])}`;
         };
+        if (!name.endsWith("sqlite")) {
+          await services.postgres.sql(
+            services.databaseName(name),
+            `CREATE FUNCTION save() RETURNS int LANGUAGE sql AS $$ ${save} RETURNING 1 $$`,
+            "CREATE FUNCTION price() RETURNS int LANGUAGE sql STABLE AS 'SELECT 1'",
+          );
+          expect(await get(services.portOf(name), "SELECT price(), random()")).toBe("200 undefined");
+          expect(await get(services.portOf(name), "SELECT public.Save()")).toMatch(/^500 INVALID_REQUEST/);
+        }
         for (const port of [services.applicationPortOf(name), services.portOf(name)]) {
           expect(await get(port, "SELECT count(*) FROM orders")).toBe("200 undefined");
           expect(await get(port, save)).toMatch(/^500 INVALID_REQUEST .*--call port/);
@@ -244,17 +255,20 @@ describe.skipIf(isMissing("postgres") || isFrameworkMissing("rails") || isFramew
         expect(await counts(order, [name, caller!])).toEqual([0, 0]);
       });
 
-      test.each(HOPS)("no database has the order if it throws before, between or after them, on %s", async (hop) => {
-        await workers().start(2);
-        workers().use(hop);
-        for (const moment of MOMENTS)
-          for (const isCalled of [false, true]) expect(await put(isCalled, moment, "RAISE")).toMatch(/^50\d 0$/);
-      });
+      test.each(coveredWith(name, NAMES, HOPS))(
+        "no database has the order if it throws before, between or after them, on %s",
+        async (hop) => {
+          await workers().start(2);
+          workers().use(hop);
+          for (const moment of MOMENTS)
+            for (const isCalled of [false, true]) expect(await put(isCalled, moment, "RAISE")).toMatch(/^50\d 0$/);
+        },
+      );
 
-      // Each death costs a start, so CI gives each service one death on each hop, at moments and in places that differ
+      // Each death costs a start, so CI gives each service one death, on a hop, at a moment and in a place that differ
       // from service to service.
       const turn = NAMES.indexOf(name);
-      const deaths = HOPS.flatMap((hop, at) =>
+      const deaths = coveredWith(name, NAMES, HOPS.toReversed()).flatMap((hop, at) =>
         (inSoak ? MOMENTS : [MOMENTS[(turn + at) % MOMENTS.length]!]).flatMap((moment) =>
           (inSoak ? [false, true] : [(at + (turn >> 1)) % 2 === 1]).map((isCalled) => ({ moment, hop, isCalled })),
         ),

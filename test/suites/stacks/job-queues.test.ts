@@ -22,6 +22,7 @@ const inNode = (queue: string, route: string): string => `
 import pg from "pg";
 import { connect } from "nemcon";
 import { enlist } from "nemcon/orm";
+import { covering } from "../../support/counts.ts";
 
 const { DATABASE, COORDINATOR, TICKET } = process.env;
 const pool = new pg.Pool({ connectionString: DATABASE });
@@ -101,19 +102,16 @@ async function open(queue: QueueName, route: string) {
   return { cluster, sql, request, effects };
 }
 
-test.for([
-  ["graphile-worker", "own"],
-  ["graphile-worker", "branch"],
-  ["pg-boss", "own"],
-  ["pg-boss", "branch"],
-  ["procrastinate", "own"],
-] as const)("a job of %s on the route %s exists, and is announced, only after a commit", async ([queue, route]) => {
-  const { request, effects } = await open(queue, route);
-  expect(await request("abort")).toBe("aborted");
-  expect(await effects()).toEqual({ jobs: 0, notifications: 0 });
-  expect(await request("commit")).toBe("committed");
-  await expect.poll(effects).toEqual({ jobs: 1, notifications: 1 });
-});
+test.for([...covering(["graphile-worker", "pg-boss"], ["branch", "own"]), ["procrastinate", "own"]] as const)(
+  "a job of %s on the route %s exists, and is announced, only after a commit",
+  async ([queue, route]) => {
+    const { request, effects } = await open(queue, route);
+    expect(await request("abort")).toBe("aborted");
+    expect(await effects()).toEqual({ jobs: 0, notifications: 0 });
+    expect(await request("commit")).toBe("committed");
+    await expect.poll(effects).toEqual({ jobs: 1, notifications: 1 });
+  },
+);
 
 test("a participant that is killed between the commit and the sending sends after its restart", async () => {
   const { cluster, sql, request, effects } = await open("graphile-worker", "own");

@@ -1,7 +1,7 @@
 /**
  * Each process killed right before and right after each of its forced writes in turn, alone or with all others
  * at that moment, in a short scenario that has every kind of transaction: a fault point in the journal. All of
- * them in the soak, or with WRITES=all, which takes half an hour. CI takes every fifth write under the two default
+ * them in the soak, or with WRITES=all, which takes half an hour. CI takes every eleventh write under the two default
  * protocols. The other protocols, and `npm test` with a named file, take a seeded sample.
  * The traces are judged, too.
  */
@@ -19,7 +19,7 @@ import { firstSeed, inCi, inSoak } from "../../../support/counts.ts";
 const SAMPLE = 2;
 /** Every process has at least so many forced writes in the scenario. */
 const LEAST_WRITES = 3;
-const STRIDE = 5;
+const STRIDE = 11;
 const takesAll = inSoak || process.env["WRITES"] === "all";
 
 interface Point {

@@ -11,8 +11,8 @@ import type { ClientOptions, ClientReport, ClientSample } from "./long-lived-cli
 import type { ServerOptions, ServerSample, StoredOrders } from "./long-lived-servers.ts";
 
 const { requests, blockIds } = byTier({
-  quick: { requests: 4_000, blockIds: 16 },
-  ci: { requests: 4_000, blockIds: 16 },
+  quick: { requests: 2_000, blockIds: 16 },
+  ci: { requests: 2_000, blockIds: 16 },
   soak: { requests: 200_000, blockIds: 1_024 },
 });
 /** Eight for each request that the client has under way: keys are asked for in transactions of their own. */

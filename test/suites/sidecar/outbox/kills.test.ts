@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { RemoteCoordinator } from "../../../../node/client/connection/coordinator.ts";
 import { randomFor } from "../../../../lab/random.ts";
 import { freePorts } from "../../../../runtime/host/process/ports.ts";
-import { byTier, firstSeed } from "../../../support/counts.ts";
+import { byTier, firstSeed, sampled } from "../../../support/counts.ts";
 import { isMissing, startServer } from "../../../support/database-servers.ts";
 import { launch } from "../../../support/launch.ts";
 import { outboxDefinition } from "../../../support/outbox.ts";
@@ -159,7 +159,7 @@ async function expectExchange(group: Group, exchange: Exchange): Promise<void> {
   }
 }
 
-test.each([false, true])(
+test.each(sampled([true, false]))(
   "on SQLite each committed row takes effect once or is parked, in order for its key; at once: %s",
   async (atOnce) => {
     const group = replicas();
@@ -171,9 +171,7 @@ test.each([false, true])(
   },
 );
 
-test
-  .skipIf(isMissing("postgres") || isMissing("mariadb"))
-  .each(byTier({ quick: [false], ci: [false], soak: [false, true] }))(
+test.skipIf(isMissing("postgres") || isMissing("mariadb")).each(sampled([false, true]))(
   "on PostgreSQL and MariaDB, with two replicas, each committed row takes effect once, in order for its key; at once: %s",
   async (atOnce) => {
     const [postgres, mariadb] = await Promise.all([startServer("postgres"), startServer("mariadb")]);

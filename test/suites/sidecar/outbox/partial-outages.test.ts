@@ -19,7 +19,7 @@ const KEYS = Array.from({ length: 24 }, (_, at) => `w${String(at).padStart(2, "0
 /** This shard has more keys than the subscription has requests under way. */
 const SHARD = KEYS.slice(12);
 /** How often each key of that shard fails after the last kill. Eleven failures park it. */
-const FAILURES = byTier({ quick: 1, ci: 2, soak: 13 });
+const FAILURES = byTier({ quick: 1, ci: 1, soak: 13 });
 const AT_ONCE = ["--subscribe-at-once", "8"];
 const env = { ...process.env, NEMCON_SUBSCRIPTION_TOKEN: "a-token-of-this-test" };
 

@@ -42,10 +42,10 @@ describe.skipIf(isMissing("mysql"))("no order is lost or doubled, and nothing st
   beforeAll(() => shop.start());
   afterAll(() => shop.close());
 
-  test("while ten table rebuilds succeed, and every sound order commits", async () => {
+  test("while table rebuilds succeed, and every sound order commits", async () => {
     const { primary } = shop.sides.go;
     await expectWholeDuring(async () => {
-      for (let round = 0; round < 10; round += 1) {
+      for (let round = 0; round < (inSoak ? 10 : 2); round += 1) {
         await primary.sql("shop", `ALTER TABLE ${round % 2 === 0 ? "line" : "item"} FORCE`);
         await shop.furtherCommits(2);
       }

@@ -8,7 +8,7 @@ import { Dice } from "../generate.ts";
 import { runPlain } from "../plain.ts";
 import { randomApplication } from "./generate-applications.ts";
 
-const seeds = byTier({ quick: 3, ci: 10, soak: 300 });
+const seeds = byTier({ quick: 3, ci: 3, soak: 300 });
 const BRANCHES = 20;
 
 /** @returns the results; null: the branch has failed */

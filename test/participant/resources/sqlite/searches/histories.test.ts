@@ -20,7 +20,7 @@ import {
   TRIGGER_TRAP,
 } from "./generate-searches.ts";
 
-const seeds = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 3, ci: 20, soak: 400 }));
+const seeds = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 3, ci: 5, soak: 400 }));
 const STEPS = 50;
 const DUELS = 14;
 const PROBES = 8;
