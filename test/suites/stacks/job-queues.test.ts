@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { Client } from "pg";
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../node/client/index.ts";
+import { covering } from "../../support/counts.ts";
 import { until } from "../../support/databases/cluster.ts";
 import { sharedServer } from "../../support/enlist/servers.ts";
 import { ReleaseCluster } from "../../released/data/cluster.ts";
@@ -22,7 +23,6 @@ const inNode = (queue: string, route: string): string => `
 import pg from "pg";
 import { connect } from "nemcon";
 import { enlist } from "nemcon/orm";
-import { covering } from "../../support/counts.ts";
 
 const { DATABASE, COORDINATOR, TICKET } = process.env;
 const pool = new pg.Pool({ connectionString: DATABASE });
