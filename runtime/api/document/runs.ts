@@ -42,6 +42,7 @@ const run = kept(
     transaction: text,
     participant: anyText,
     ticket: anyText,
+    isHeld: flag.default(false),
     process: anyText,
     isKeyed: flag,
     step: whole(),
@@ -66,31 +67,44 @@ const runBegin = fields({
   fingerprint: anyText.optional().describe("Describes the key's request, so that another one gets KEY_REUSED."),
   protocol: optional,
   attempts,
+  shared: listOf(text).describe("The participants at which all calls share one database session."),
   calls: listOf(fields(target)).describe("The calls that the work is expected to make. Each gets a ticket."),
   past: kept(past).nullable().default(null).describe("For a rerun: the field `past` of the previous answer."),
-  joins: fields({ ticket: text, call: optional })
+  joins: fields({
+    ticket: text,
+    call: optional,
+    isHeld: flag.default(false).describe("The package has joined with this ticket already, and leaves by itself."),
+  })
     .nullable()
     .default(null)
     .describe("In the middle of a chain: the request's headers Nemcon-Ticket and Nemcon-Call."),
 });
 
-const runTicket = fields({ run, leftMs, ...target, calls: whole().default(0).describe("How many calls came before.") });
+const reportedCall = fields({
+  ...target,
+  ticket: text,
+  method: text,
+  path: optional,
+  accept: optional.describe("The call's header Nemcon-Accept."),
+  probe: fields(answer).optional(),
+  answer: fields(answer).optional(),
+  isUnreached: flag.default(false).describe("No connection could be made."),
+});
+
+const runTicket = fields({
+  run,
+  leftMs,
+  ...target,
+  calls: whole().default(0).describe("How many calls came before."),
+  method: optional,
+  path: optional,
+  setbacks: listOf(reportedCall).describe("The earlier calls that have ended without a plain 2xx."),
+});
 
 const runReport = fields({
   run,
   leftMs: whole(LONGEST_TIMER_MS).describe("The time that the work has left, in milliseconds; 0: it is over."),
-  calls: listOf(
-    fields({
-      ...target,
-      ticket: text,
-      method: text,
-      path: optional,
-      accept: optional.describe("The call's header Nemcon-Accept."),
-      probe: fields(answer).optional(),
-      answer: fields(answer).optional(),
-      isUnreached: flag.default(false).describe("No connection could be made."),
-    }),
-  ),
+  calls: listOf(reportedCall),
   unused: listOf(text).describe("The tickets that no call has taken."),
   failure: optional.describe("Why the package's own part has failed, as in the header Nemcon-Failure."),
   isClosing: flag.default(false).describe("The package has reported without awaiting the PREPARE of its own part."),
@@ -101,7 +115,6 @@ const runReport = fields({
       "The response that the work has returned, and in the middle of a chain its request's header Nemcon-Accept.",
     ),
   isUnstarted: flag.default(false).describe("The package's own part has failed before any of the work ran."),
-  once: anyText.optional().describe("Packages of 0.25.0 send it during an upgrade, and it has no effect."),
   value: optional.describe("The work's result as JSON, which is stored with the idempotency key."),
 });
 

@@ -17,6 +17,8 @@ export interface RunState {
   readonly participant: string;
   /** The ticket with which the package has joined another caller's transaction; empty: it has begun this one. */
   readonly ticket: string;
+  /** Whether the package joins and leaves with that ticket by itself, as for a part on SQLite or for messages. */
+  readonly isHeld?: boolean;
   /** Tells the package's process from others, for which one address may mean another service. */
   readonly process: string;
   readonly isKeyed: boolean;
@@ -38,12 +40,14 @@ export interface RunBegin {
   readonly protocol: string;
   /** How often the work may run. */
   readonly attempts: number;
+  /** The participants at which all calls share one database session. */
+  readonly shared?: readonly string[];
   readonly origin?: RequestOrigin;
   /** The calls that it expects. */
   readonly calls: readonly CallTarget[];
   readonly past: PastRuns | null;
   /** The headers Nemcon-Ticket and Nemcon-Call of a request in the middle of a chain; null: a transaction begins. */
-  readonly joins: { readonly ticket: string; readonly call: string } | null;
+  readonly joins: { readonly ticket: string; readonly call: string; readonly isHeld?: boolean } | null;
 }
 
 export interface RunTicketRequest extends CallTarget {
@@ -51,6 +55,10 @@ export interface RunTicketRequest extends CallTarget {
   readonly leftMs: number;
   /** How many calls the run has made before. */
   readonly calls: number;
+  readonly method?: string;
+  readonly path?: string;
+  /** The earlier calls that have ended without a plain 2xx. */
+  readonly setbacks?: readonly ReportedCall[];
 }
 
 export interface ReportedAnswer {
@@ -99,6 +107,8 @@ export interface CallTicket {
   readonly call: string;
   /** Whether the service has to prove first that it joins. */
   readonly probe: boolean;
+  /** The run can't commit with this call. The package does not send it, and reports it without an answer. */
+  readonly isFutile?: true;
 }
 
 export interface RunOpened {

@@ -4,7 +4,15 @@
  */
 
 import { NemconError } from "../../base/errors/index.ts";
-import { ATTEMPTS_OPTION, callHeader, limits, progressIn, Proofs, ticketOperation } from "../../base/values/index.ts";
+import {
+  ATTEMPTS_OPTION,
+  callHeader,
+  checkTicket,
+  limits,
+  progressIn,
+  Proofs,
+  ticketOperation,
+} from "../../base/values/index.ts";
 import { aborted, withAnswer, type Aborted, type TransactionOutcome } from "../outcome.ts";
 import { afterAbort, NO_RUNS, type AbortedRun } from "../reruns.ts";
 import type { Caller, TransactionService } from "../transactions.ts";
@@ -19,7 +27,7 @@ import type {
   RunState,
   RunTicketRequest,
 } from "./requests.ts";
-import { verdictOn, type Objection } from "./verdict.ts";
+import { isFutile, verdictOn, type Objection } from "./verdict.ts";
 
 export class Runs {
   private readonly service: TransactionService;
@@ -49,6 +57,7 @@ export class Runs {
       key,
       keyAt: request.keyAt || (key === "" ? "" : participant),
       fingerprint: request.fingerprint ?? "",
+      shared: request.shared ?? [],
       tickets: [...own, ...calls.map((call) => call.participant)],
     });
     const { transaction, began } = begun;
@@ -77,11 +86,25 @@ export class Runs {
   }
 
   /** A request that has joined in its database asks for tickets under its own. */
-  private async join(caller: Caller, request: RunBegin, { ticket, call }: NonNullable<RunBegin["joins"]>) {
+  private async join(caller: Caller, request: RunBegin, joins: NonNullable<RunBegin["joins"]>) {
+    const { ticket, call, isHeld = false } = joins;
     const { step, isKeyed = false } = progressIn(call);
-    const { transaction, participant, leftMs = 0 } = await this.service.join(caller, ticket);
+    // Each request for a ticket checks the holder.
+    const held = { transaction: checkTicket(ticket), participant: request.participant, leftMs: 0 };
+    const { transaction, participant, leftMs = 0 } = isHeld ? held : await this.service.join(caller, ticket);
     const { process } = request;
-    const run = { transaction, participant, ticket, process, isKeyed, step, began: 0, attempts: 1, past: NO_RUNS };
+    const run = {
+      transaction,
+      participant,
+      ticket,
+      isHeld,
+      process,
+      isKeyed,
+      step,
+      began: 0,
+      attempts: 1,
+      past: NO_RUNS,
+    };
     const tickets = request.calls.map((target, calls) =>
       this.ticket(caller, { ...target, run, leftMs: leftMs || request.leftMs, calls }),
     );
@@ -90,6 +113,7 @@ export class Runs {
 
   /** For a call that the begin has not expected. @throws NemconError, NOT_ACTIVE if the transaction has ended */
   async ticket(caller: Caller, request: RunTicketRequest): Promise<CallTicket> {
+    if (isFutile(request)) return { ticket: "none", call: "", probe: false, isFutile: true };
     const { results, outcome } = await this.tell(caller, request.run, request.participant, "");
     if (outcome === null) return this.describe(request, String(results[0]?.rows[0]?.[0]));
     const why = outcome.kind === "aborted" ? `it has aborted with ${outcome.reason}` : "it has ended";
@@ -114,7 +138,7 @@ export class Runs {
     return { ...afterRun(run, outcome, facts, deadlineMs), isOwn };
   }
 
-  /** @returns null: the holder has left, and the transaction goes on */
+  /** @returns null: the transaction of a holder goes on */
   private async complete(
     caller: Caller,
     { run, leftMs, value, isClosing = false }: RunReport,
@@ -123,7 +147,8 @@ export class Runs {
     const { service } = this;
     // A ticket that is not taken back still counts, so the commit aborts, and says why.
     await Promise.allSettled(unused.map((ticket) => service.leave(caller, { ticket, failed: "", unused: true })));
-    if (run.ticket !== "") return service.leave(caller, { ticket: run.ticket, failed: "" });
+    if (run.ticket !== "")
+      return run.isHeld === true ? null : service.leave(caller, { ticket: run.ticket, failed: "" });
     if (!run.isKeyed || value.length <= limits.keyValueLength)
       return service.commit(caller, {
         transaction: run.transaction,
@@ -219,7 +244,14 @@ function responseAfter(run: RunState, outcome: TransactionOutcome | null, isOwn:
   if (outcome === null) return { ...ended, outcome: "open" };
   const [reason, detail] =
     outcome.kind === "aborted"
-      ? [outcome.reason === "CONFLICT" ? "CONFLICT" : "NOT_ACTIVE", outcome.detail]
+      ? [reasonForCaller(outcome), outcome.detail]
       : ["NOT_ACTIVE", `${run.transaction} is no longer open.`];
   return { ...ended, outcome: "aborted", reason, detail, isOwn };
+}
+
+/** Says whether the first caller may try again. */
+function reasonForCaller({ reason, isOverloaded, isUnavailable }: Aborted): string {
+  if (reason === "CONFLICT") return reason;
+  if (isOverloaded === true) return "OVERLOADED";
+  return isUnavailable === true ? "RESOURCE_FAILED" : "NOT_ACTIVE";
 }

@@ -15,7 +15,7 @@ import {
   type CallAnswer,
   type TicketFate,
 } from "../../base/values/index.ts";
-import type { ReportedAnswer, ReportedCall, RunReport } from "./requests.ts";
+import type { ReportedAnswer, ReportedCall, RunReport, RunTicketRequest } from "./requests.ts";
 
 export interface Objection {
   readonly failure: FailedCall;
@@ -52,6 +52,19 @@ export function verdictOn(report: RunReport): ReportVerdict {
     }
   const proven = calls.filter(({ probe }) => probe !== undefined && isProof(answerIn(probe)));
   return { objection: ofCall ?? objectionToWork(report, ledger), unused, proven, ledger };
+}
+
+/** Whether a call follows a failed one, or repeats a refused one, for whose locks it might wait. */
+export function isFutile({ setbacks = [], method = "", address, path = "" }: RunTicketRequest): boolean {
+  const ledger = new CallLedger();
+  try {
+    for (const call of setbacks) enter(ledger, call);
+    ledger.repeats.checkIsNew(nameOf({ method, address, path }));
+    return false;
+  } catch (failure) {
+    if (failure instanceof FailedCall) return true;
+    throw failure;
+  }
 }
 
 function objectionToWork({ run, failure, threw, response }: RunReport, ledger: CallLedger): Objection | null {
@@ -92,7 +105,7 @@ function isSetUpWrong({ accept, probe, answer }: ReportedCall): boolean {
   return acceptedIn(accept) === null || (probe !== undefined && !isProof(answerIn(probe)));
 }
 
-function nameOf({ method, address, path }: ReportedCall): string {
+function nameOf({ method, address, path }: Pick<ReportedCall, "method" | "address" | "path">): string {
   return printable(describeCall(method, { origin: address, pathname: path }));
 }
 

@@ -41,7 +41,9 @@ export class CallLedger {
    */
   enterProbe({ name, writes }: LedgerCall, answer: CallAnswer, optOut: string): TicketFate {
     const failure = unproven(name, answer, optOut);
-    if (!invitesRepeat(answer)) throw standsForCall(answer) ? failureOfAnswer(name, answer) : failure;
+    if (!standsForCall(answer)) throw failure;
+    // The call was not sent, so even a gateway's timeout is only an outage.
+    if (!invitesRepeat(answer)) throw Object.assign(failureOfAnswer(name, answer), { isUnavailable: true });
     if (!writes) return "unused";
     this.repeats.noteRefusal(name, answer.status);
     this.refusal ??= failure;

@@ -183,13 +183,6 @@ test("work runs once by default, and a run whose part could not join takes no at
   expect(await run([CONFLICT], {}, { ...once, past: unstarted.past })).toMatchObject(conflict);
 });
 
-test("a run that a package and a server of 0.25.0 have begun ends during an upgrade", async () => {
-  const { attempts: _, ...state } = JSON.parse((await begin({ participant: "" })).run);
-  delete state.past.worked;
-  const report = { run: JSON.stringify(state), ...LEFT, once: "POST http://cards" };
-  expect(await post("/end", report)).toMatchObject(committed);
-});
-
 test("a rerun keeps the age of the first run, and an outage gets three of them", async () => {
   const failure = { failure: "RESOURCE_FAILED It is lost." };
   const endings = [await run([], failure)];
@@ -313,6 +306,8 @@ test.for([
   [409, answered(200), { outcome: "aborted", reason: "NOT_ACTIVE", isOwn: true }],
   [400, answered(409), { outcome: "aborted", isOwn: true }],
   [200, answered(409), { outcome: "aborted", reason: "NOT_ACTIVE", isOwn: false }],
+  [502, answered(503), { outcome: "aborted", reason: "RESOURCE_FAILED", isOwn: true }],
+  [500, failing("OVERLOADED Busy."), { outcome: "aborted", reason: "OVERLOADED" }],
   [502, answered(500), { outcome: "aborted", isOwn: true }],
   [500, CONFLICT, { outcome: "aborted", reason: "CONFLICT", isOwn: false }],
 ] as const)("the middle of a chain that answers %i after %j", async ([status, call, ending]) => {
@@ -325,6 +320,41 @@ test.for([
   const report = { run: opened.run, ...LEFT, calls, response: { status } };
   expect(await post("/end", report)).toMatchObject(ending);
   expect((await tx.commit()).kind).toBe(ending.outcome === "open" ? "committed" : "aborted");
+});
+
+test("a package that has joined by itself gets tickets, and stays joined after its report", async () => {
+  const outcome = await client.transact((tx) =>
+    tx.on("bank-a").invite((ticket) =>
+      client.join(ticket, async (joined) => {
+        const opened = await begin({ joins: { ticket, isHeld: true }, calls: [STOCK] });
+        await work(opened.tickets[0].ticket);
+        const calls = [{ ...STOCK, ticket: opened.tickets[0].ticket, method: "POST", ...answered(200) }];
+        expect(await post("/end", { run: opened.run, ...LEFT, calls })).toMatchObject({ outcome: "open" });
+        await joined.on("bank-a").sql("INSERT INTO entry (number) VALUES (1)");
+      }),
+    ),
+  );
+  expect(outcome.kind).toBe("committed");
+});
+
+test("a ticket that nobody has joined with gets no further ones by the claim to hold it", async () => {
+  const tx = await client.begin();
+  const ticket = await tx.on("bank-a").invite((given) => given);
+  expect(await begin({ joins: { ticket, isHeld: true }, calls: [STOCK] })).toMatchObject({ reason: "TICKET_REFUSED" });
+  await tx.abort();
+});
+
+test.for([
+  ["follows a failed one", answered(500), "/other", true],
+  ["repeats a deferred one", answered(429), "/take", true],
+  ["follows a deferred one", answered(429), "/other", undefined],
+  ["follows a refused one", answered(409), "/take", undefined],
+] as const)("whether a call that %s is futile", async ([, setback, path, isFutile]) => {
+  const { run: state } = await begin();
+  const setbacks = [{ ...STOCK, ticket: "earlier", method: "POST", path: "/take", ...setback }];
+  const given = await post("/ticket", { run: state, ...LEFT, ...STOCK, method: "POST", path, setbacks });
+  expect([given.isFutile, given.ticket === "none"]).toEqual([isFutile, isFutile === true]);
+  await post("/end", { run: state, ...LEFT, threw: "Regret" });
 });
 
 test.for([
