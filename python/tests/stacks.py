@@ -6,8 +6,10 @@ import json
 import os
 import socket
 import threading
+import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from importlib import import_module
 from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlsplit
@@ -207,6 +209,11 @@ class Stack:
         status, failure = self.order(careless)
         assert (status, self.sold()) == (500, [])
         assert cause in failure
+
+
+def drop_proofs() -> None:
+    """nemcon keeps the proofs of each process apart."""
+    import_module("nemcon._core.run").PROCESS = uuid.uuid4().hex  # type: ignore[attr-defined]
 
 
 def run_on(connection: sqlalchemy.Connection, sql: str) -> list[Any]:

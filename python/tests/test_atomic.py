@@ -18,7 +18,7 @@ from test_send import Sale
 from topics import Topic
 
 import nemcon
-from nemcon._core.client import _Api
+from nemcon._core.api import Api
 from nemcon.sqlalchemy import enlist
 
 CONFLICT = "DO $$ BEGIN RAISE serialization_failure; END $$"
@@ -206,16 +206,16 @@ def test_transact_within_a_transaction_needs_outside(sync_api: Alchemy) -> None:
 
 
 def test_a_begin_that_may_wait_for_its_key_holds_no_place(sync_api: Alchemy, monkeypatch: pytest.MonkeyPatch) -> None:
-    post = _Api.post
+    ask = Api.ask
     taken = {}
 
-    def watched(api: _Api, path: str, *rest: Any) -> Any:
+    def watched(api: Api, path: str, *rest: Any) -> Any:
         taken[path] = sync_api.source.gate._taken
-        return post(api, path, *rest)
+        return ask(api, path, *rest)
 
-    monkeypatch.setattr(_Api, "post", watched)
+    monkeypatch.setattr(Api, "ask", watched)
     sync_api.service.transact(lambda _: None, key=str(uuid.uuid4()))
-    assert taken["begin"] == 0
+    assert taken["/v1/runs"] == 0
 
 
 def test_a_request_does_not_prepare_half_of_an_atomic(sync_api: Alchemy) -> None:

@@ -5,7 +5,6 @@ import socket
 import threading
 import uuid
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
@@ -26,14 +25,13 @@ import requests
 import sqlalchemy
 import urllib3
 from conftest import IN_SOAK
-from stacks import NEVER_S, Regret, RejectedForm, Stack, sell, serve_wsgi, sold, url_for, urlopen
+from stacks import NEVER_S, Regret, RejectedForm, Stack, drop_proofs, sell, serve_wsgi, sold, url_for, urlopen
 from tornado.curl_httpclient import CurlAsyncHTTPClient
 from tornado.httpclient import HTTPClient
 
 import nemcon
 from nemcon._calls.option import name_services
 from nemcon._calls.services import named_services
-from nemcon._core.proof import drop_proofs
 from nemcon.sqlalchemy import enlist
 
 Get = Callable[..., int]
@@ -326,7 +324,7 @@ def test_a_refused_post_only_marks_the_transaction(gateway: Gateway, get: Get) -
         heard.append("goes on")
 
     heard: list[object] = []
-    assert abort_of(gateway, work).detail.startswith(f"POST {gateway.stock}/a answered 409. Raise")
+    assert f"POST {gateway.stock}/a answered 409, so" in abort_of(gateway, work).detail
     assert heard == [409, "goes on"]
     with pytest.raises(ZeroDivisionError):
         gateway.service.atomic(lambda: [step() for step in (work, lambda: 1 / 0)])
@@ -391,7 +389,7 @@ def test_a_failure_with_the_status_200_counts_as_400(gateway: Gateway, stack: St
 
     name_services({stack.url: "stock"})
     call = partial(by_requests, stack.request(handler).full_url)
-    assert "answered 200 for a failure" in abort_of(gateway, call).detail
+    assert "answered 200 with errors" in abort_of(gateway, call).detail
     assert (gateway.service.atomic(partial(call, {"Nemcon-Accept": "400"})), sold()) == (200, ["a"])
 
 
@@ -401,27 +399,11 @@ def test_a_service_that_does_not_join_gets_no_call(gateway: Gateway, get: Get, m
     with monkeypatch.context() as patch:
         patch.setattr(gateway, "drops_tickets", True)
         abort = abort_of(gateway, lambda: get(f"{gateway.stock}/a"))
-    assert (abort.reason, abort.retryable, '"probe": False' in abort.detail) == ("NOT_JOINED", False, True)
+    assert (abort.reason, abort.retryable, "NEMCON_NO_PROBE=stock" in abort.detail) == ("NOT_JOINED", False, True)
     gateway.probes.clear()
     gateway.service.atomic(lambda: [get(f"{gateway.stock}/{id}?q", {"Authorization": "ann"}) for id in "ab"])
     probes = [(each["PATH_INFO"], each["QUERY_STRING"], each["HTTP_AUTHORIZATION"]) for each in gateway.probes]
     assert (probes[:1], sold()) == ([("/api/stock/a", "q", "ann")], ["a", "b"])
-
-
-def test_a_proof_is_shared_and_ends_when_nobody_joins(gateway: Gateway, monkeypatch: Any) -> None:
-    def order(id: str) -> int:
-        return gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/{id}"))
-
-    monkeypatch.setattr("nemcon._core.proof.VALID_S", NEVER_S)
-    drop_proofs()
-    gateway.probes.clear()
-    with ThreadPoolExecutor(4) as threads:
-        assert (list(threads.map(order, "abcd")), sold(), len(gateway.probes)) == ([200] * 4, [*"abcd"], 1)
-    monkeypatch.setattr(gateway, "drops_tickets", True)
-    for id in "ef":
-        with pytest.raises(nemcon.TransactionAborted, match="NOT_JOINED"):
-            order(id)
-    assert sold() == ["e"]
 
 
 @each_client
@@ -440,7 +422,7 @@ def test_a_probe_that_fails_leaves_a_blocking_pool_as_it_was(gateway: Gateway) -
     with urllib3.connection_from_url(gateway.url, maxsize=1, block=True) as pool:
         drop_proofs()
         gateway.probe_refusals = [404, 503]
-        with pytest.raises(nemcon.TransactionAborted, match="did not prove"):
+        with pytest.raises(nemcon.TransactionAborted, match="answered 404 to a probe"):
             gateway.service.atomic(post)
         assert abort_of(gateway, post).retryable
         assert (gateway.service.atomic(post), sold()) == (200, ["a"])
@@ -465,6 +447,25 @@ def test_a_service_can_be_named_without_a_probe(gateway: Gateway) -> None:
     assert (gateway.probes, sold()) == ([], ["a"])
     with pytest.raises(nemcon.NemconError, match="services must be"):
         name_services({gateway.url: {"participant": "stock", "prob": False}})
+
+
+def test_variables_name_the_services_and_those_without_a_probe(gateway: Gateway, monkeypatch: Any) -> None:
+    named: dict[Any, Any] = {}
+    monkeypatch.setattr("nemcon._calls.option.named_services", named)
+    monkeypatch.setattr("nemcon._calls.services.named_services", named)
+    monkeypatch.setenv("NEMCON_NO_PROBE", "stock")
+    for address in ("127.0.0.1", gateway.url, gateway.url.removeprefix("http://")):
+        named.clear()
+        monkeypatch.setenv("NEMCON_SERVICES", f"billing=billing, {address}=stock")
+        name_services(None)
+        drop_proofs()
+        gateway.probes.clear()
+        gateway.statuses = [409]
+        assert "answered 409" in abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).detail
+        assert gateway.probes == []
+    monkeypatch.setenv("NEMCON_SERVICES", "stock")
+    with pytest.raises(nemcon.NemconError, match="CONFIG_INVALID"):
+        name_services(None)
 
 
 def conflict_after(gateway: Gateway, step: Callable[[], object]) -> Callable[[], None]:
@@ -548,7 +549,7 @@ def test_a_cancelled_call_aborts_although_its_callee_prepares(gateway: Gateway) 
         gateway.statuses = [lambda: call.get_loop().call_soon_threadsafe(call.cancel) and 200]
         await asyncio.wait([call], timeout=NEVER_S)
 
-    assert "was cancelled" in abort_of(gateway, lambda: asyncio.run(work())).detail
+    assert "gave no answer" in abort_of(gateway, lambda: asyncio.run(work())).detail
 
 
 def test_a_client_that_retries_commits_once_and_an_outage_has_three_reruns(gateway: Gateway) -> None:
@@ -558,7 +559,7 @@ def test_a_client_that_retries_commits_once_and_an_outage_has_three_reruns(gatew
         )
 
     gateway.refusals = [429, 500, *[503] * 6, 429, 429]
-    assert abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).reason == "NOT_ACTIVE"
+    assert abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).reason == "NOT_JOINED"
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (False, 8)
     assert (abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).retryable, len(gateway.refusals)) == (True, 7)
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (True, 3)

@@ -1,6 +1,7 @@
 """Which failures a caller survives, repeats or reports."""
 
 import json
+import socket
 import uuid
 from contextlib import suppress
 from datetime import datetime, timedelta, timezone
@@ -11,8 +12,8 @@ from urllib.request import Request
 import pytest
 from stacks import NEVER_S, Alchemy, Regret, sell, serve_wsgi, sold, urlopen
 
-from nemcon import NemconError, Transaction, TransactionAborted, transact
-from nemcon._core.client import _Api
+from nemcon import NemconError, Transaction, TransactionAborted, join, transact
+from nemcon._core.api import Api
 from nemcon._core.values import to_json
 
 REFUSED = {"reason": "INVALID_REQUEST"}
@@ -40,15 +41,13 @@ def failing(ending: str, *failures: Any) -> str:
 @pytest.mark.parametrize(
     ("ending", "failures", "result", "rows"),
     [
-        ("begin", [REFUSED], "INVALID_REQUEST", []),
-        ("begin", [OVERLOADED, UNKNOWN], 1, ["a", "b"]),
+        ("runs", [REFUSED], "INVALID_REQUEST", []),
+        ("runs", [OVERLOADED, OVERLOADED], 1, ["a", "b"]),
         ("stock", [REFUSED], 1, ["b"]),
         ("stock", [OVERLOADED], 2, ["a", "b"]),
         ("stock", [UNKNOWN], 2, ["a", "b"]),
         ("stock", [INTERNAL], "INTERNAL", []),
-        ("commit", [REFUSED], "INVALID_REQUEST", []),
-        ("commit", [OVERLOADED], 1, ["a", "b"]),
-        ("commit", [INTERNAL, REFUSED], 1, ["a", "b"]),
+        ("end", [OVERLOADED], 1, ["a", "b"]),
     ],
 )
 def test_a_failure_at_each_step(ending: str, failures: list[Any], result: object, rows: list[str]) -> None:
@@ -79,14 +78,26 @@ def test_no_pause_or_request_outlasts_the_deadline(monkeypatch: pytest.MonkeyPat
             self.now += seconds
 
     clock = Clock()
-    monkeypatch.setattr("nemcon._core.client.time", clock)
-    api = _Api(None, 0.25)
-    assert (api.left_ms(), api.pause(10), clock.now) == (251, False, 100)
-    assert api.pause(1)
-    assert 100.004 < clock.now < 100.011
+    monkeypatch.setattr("nemcon._core.api.time", clock)
+    api = Api(None, 0.25)
+    assert (api.left_ms(), api.pause(0.25), clock.now) == (251, False, 100)
+    assert (api.pause(0.125), clock.now) == (True, 100.125)
     clock.now = 100.25
     with pytest.raises(NemconError, match="DEADLINE_EXCEEDED"):
         api.post("begin", {}, {})
+
+
+def test_each_request_goes_to_the_next_address_if_one_is_down() -> None:
+    def urls() -> str:
+        with socket.create_server(("127.0.0.1", 0)) as closed:
+            return f"http://127.0.0.1:{closed.getsockname()[1]}, {environ['NEMCON_URL']}"
+
+    def callee(ticket: str) -> None:
+        with join(ticket, url=urls()) as stock:
+            stock.sql(sell("a"))
+
+    transact(lambda tx: tx.on("stock").invite(callee), url=urls())
+    assert sold() == ["a"]
 
 
 def test_named_parameters_and_expected_rows() -> None:
@@ -127,20 +138,6 @@ def test_a_key_needs_printable_ascii_and_a_participant(monkeypatch: pytest.Monke
     assert isinstance(transact(lambda tx: tx), Transaction)
 
 
-@pytest.mark.parametrize("ending", ["stock", "commit"])
-def test_a_key_that_another_transaction_has_used_meanwhile_gives_its_value(ending: str) -> None:
-    def work(tx: Transaction) -> str:
-        try:
-            if ending == "stock":
-                tx.on("stock").sql(sell("a"))
-        except Exception as error:
-            raise Regret from error
-        return "second"
-
-    url = failing(ending, {"outcome": "committed", "transaction": "other", "value": "first"})
-    assert transact(work, url=url) == "first"
-
-
 def test_a_time_keeps_its_zone_or_its_lack_of_one() -> None:
     noon = datetime(2020, 1, 1, 12)
     assert to_json([noon, noon.replace(tzinfo=timezone(timedelta(hours=1)))]) == [
@@ -149,23 +146,13 @@ def test_a_time_keeps_its_zone_or_its_lack_of_one() -> None:
     ]
 
 
-@pytest.mark.parametrize("last", [{"outcome": "aborted", "reason": "TIMEOUT"}, {"reason": "DEADLINE_EXCEEDED"}])
-def test_a_run_that_is_cut_off_names_the_earlier_conflict(last: dict[str, str]) -> None:
-    conflict = {"reason": "CONFLICT", "detail": "A row is locked.", "retryable": True}
-    url = failing("stock", conflict, conflict, {**last, "detail": "Too late"})
-    with pytest.raises(NemconError) as ended:
-        transact(lambda tx: tx.on("stock").sql(sell("a")), url=url, timeout_s=NEVER_S)
-    cause = "The transaction ran 3 times, and an earlier run aborted with CONFLICT: A row is locked."
-    assert str(ended.value) == f"{last['reason']}: Too late. {cause}"
-
-
 def test_a_begin_that_is_cut_off_does_not_hide_why_the_coordinator_is_unreachable() -> None:
-    url = failing("begin", {"reason": "COORDINATOR_UNREACHABLE", "retryable": True}, {"reason": "DEADLINE_EXCEEDED"})
+    url = failing("runs", {"reason": "COORDINATOR_UNREACHABLE", "retryable": True}, {"reason": "DEADLINE_EXCEEDED"})
     with pytest.raises(NemconError, match="COORDINATOR_UNREACHABLE"):
         transact(str, url=url, timeout_s=NEVER_S)
 
 
 def test_a_begin_that_is_cut_off_does_not_hide_a_held_key() -> None:
-    url = failing("begin", {**OVERLOADED, "abortReason": "KEY_IN_PROGRESS"}, {"reason": "DEADLINE_EXCEEDED"})
+    url = failing("runs", {**OVERLOADED, "abortReason": "KEY_IN_PROGRESS"}, {"reason": "DEADLINE_EXCEEDED"})
     with pytest.raises(NemconError, match="KEY_IN_PROGRESS"):
         transact(str, url=url, timeout_s=NEVER_S)

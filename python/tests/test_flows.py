@@ -189,7 +189,7 @@ def test_a_service_that_can_not_share_names_its_remedy(any_stack: Stack, monkeyp
     forbid_sharing(any_stack, monkeypatch)
     caller = Caller(any_stack)
     for shared in ([], ["stock"]):
-        with pytest.raises(nemcon.TransactionAborted, match="under nemcon sidecar, or set its options url and partic"):
+        with pytest.raises(nemcon.TransactionAborted, match="Set NEMCON_URL and NEMCON_PARTICIPANT, or the "):
             caller.flow(sell("a"), SALES, shared=shared)
         assert (caller.runs, sold()) == (1, [])
     monkeypatch.setenv("NEMCON_PARTICIPANT", "stock")
@@ -225,6 +225,6 @@ def test_a_call_that_does_not_wait_for_an_earlier_calls_lock_gets_it_in_a_second
     assert (caller.flow(sell("a"), advisory, f"{row} NOWAIT"), caller.runs) == (b"[1]", 1)
 
 
-def test_a_shared_ticket_of_another_coordinator_names_the_sidecar(any_stack: Stack) -> None:
+def test_a_shared_ticket_of_another_coordinator_names_the_remedy(any_stack: Stack) -> None:
     status, failure = any_stack.call(lambda: 200, "other.0001.00000001~" + "S" * 22)
-    assert (status, "NOT_MINE" in failure, "sidecar" in failure) == (400, True, True)
+    assert (status, "NOT_MINE" in failure, "NEMCON_URL" in failure) == (400, True, True)

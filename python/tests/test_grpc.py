@@ -17,11 +17,10 @@ import sqlalchemy
 from grpc import StatusCode
 from grpclib.client import Channel, UnaryUnaryMethod
 from sqlalchemy.util import greenlet_spawn
-from stacks import NEVER_S, Alchemy, Django, Regret, sell, sold, url_for
+from stacks import NEVER_S, Alchemy, Django, Regret, drop_proofs, sell, sold, url_for
 
 import nemcon
 from nemcon._calls.services import named_services
-from nemcon._core.proof import drop_proofs
 from nemcon.grpc import AioInterceptor, Interceptor
 from nemcon.sqlalchemy import enlist
 
@@ -139,7 +138,7 @@ def test_a_call_follows_its_transaction_and_a_conflict_is_retried(shop: Shop, st
     shop.steps = [lambda _: shop.stack.auto("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$")]
     assert shop.caller.atomic(lambda: shop.call(style, b"b"), attempts=2) == b"b"
     shop.steps = [regret]
-    with pytest.raises(nemcon.TransactionAborted, match="answered UNKNOWN"):
+    with pytest.raises(nemcon.TransactionAborted, match="answered 500"):
         shop.caller.atomic(lambda: code_of(lambda: shop.call(style, b"c")))
     assert (shop.call(style, b"plain"), sold()) == (b"plain", ["b", "plain"])
 
@@ -165,7 +164,7 @@ def test_a_failing_code_aborts_unless_it_is_accepted(shop: Shop, style: str) -> 
         shop.steps = [lambda context: context.abort(StatusCode.ALREADY_EXISTS, "no")]
         return code_of(lambda: shop.call(style, b"a", **headers))
 
-    with pytest.raises(nemcon.NemconError, match=r"Sell answered ALREADY_EXISTS.*Nemcon-Accept: 409"):
+    with pytest.raises(nemcon.NemconError, match=r"Sell answered 409.*Nemcon-Accept: 409"):
         shop.caller.atomic(work)
     assert sold() == []
     assert (shop.caller.atomic(lambda: work(nemcon_accept="409")), sold()) == (StatusCode.ALREADY_EXISTS, ["a"])
@@ -175,7 +174,7 @@ def test_a_failing_code_aborts_unless_it_is_accepted(shop: Shop, style: str) -> 
 def test_a_server_proves_that_it_joins_before_it_gets_a_message(shop: Shop, style: str) -> None:
     drop_proofs()
     shop.refusals = [StatusCode.OK]
-    with pytest.raises(nemcon.TransactionAborted, match="did not prove"):
+    with pytest.raises(nemcon.TransactionAborted, match="answered 200 to a probe"):
         shop.caller.atomic(lambda: shop.call(style, b"a"))
     assert (shop.caller.atomic(lambda: shop.call(style, b"b")), sold()) == (b"b", ["b"])
 
@@ -214,7 +213,7 @@ def test_a_future_is_waited_for_and_its_cancellation_aborts(shop: Shop) -> None:
         future.cancel()
 
     shop.steps = [stall]
-    with pytest.raises(nemcon.TransactionAborted, match="CANCELLED"):
+    with pytest.raises(nemcon.TransactionAborted, match="Sell answered 500"):
         shop.caller.atomic(cancel)
     aborted.set()
     assert sold() == ["a"]

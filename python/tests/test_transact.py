@@ -1,6 +1,5 @@
 """A caller's keys, retries and aborts."""
 
-import json
 import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +16,7 @@ from stacks import NEVER_S, Alchemy, Regret, admin, sell, serve_wsgi, sold, urlo
 
 import nemcon
 from nemcon import Transaction, transact
+from nemcon._core.api import Api
 
 
 def test_a_key_gives_the_first_value_and_has_one_effect() -> None:
@@ -116,7 +116,7 @@ def losing(ending: str, times: int) -> str:
     return serve_wsgi(app)
 
 
-@pytest.mark.parametrize(("ending", "runs"), [("begin", 1), ("stock", 2), ("commit", 1)])
+@pytest.mark.parametrize(("ending", "runs"), [("runs", 1), ("stock", 2), ("end", 1)])
 def test_a_lost_answer_has_no_second_effect(ending: str, runs: int) -> None:
     numbers = iter(range(1, 10))
 
@@ -129,9 +129,9 @@ def test_a_lost_answer_has_no_second_effect(ending: str, runs: int) -> None:
 
 
 def test_a_commit_that_is_never_answered_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nemcon._core.client._Api.pause", lambda _, failures, *rest: failures < 3)
+    monkeypatch.setattr(Api, "pause", lambda *_: False)
     with pytest.raises(nemcon.OutcomeUnknown):
-        transact(lambda tx: tx.on("stock").sql(sell("a")), url=losing("commit", 100))
+        transact(lambda tx: tx.on("stock").sql(sell("a")), url=losing("end", 100))
     assert sold() == ["a"]
 
 
@@ -175,24 +175,3 @@ def test_values_keep_their_digits() -> None:
 def test_a_function_that_has_not_run_commits_nothing() -> None:
     with pytest.raises(TypeError, match="async or a generator"):
         transact(lambda tx: (tx.on("stock").sql(sell(id)) for id in "a"))
-
-
-@pytest.mark.parametrize("is_old_server", [False, True])
-def test_a_retry_names_its_first_attempt(is_old_server: bool) -> None:
-    sent, answered = [], []
-
-    def proxy(request: dict[str, Any], start: Any) -> list[bytes]:
-        body = request["wsgi.input"].read(int(request["CONTENT_LENGTH"]))
-        url = environ["NEMCON_URL"] + request["PATH_INFO"]
-        answer = json.load(urlopen(Request(url, body, {"Content-Type": "application/json"})))
-        if url.endswith("begin"):
-            sent.append(json.loads(body).get("since"))
-            answered.append(answer.pop("began") if is_old_server else answer["began"])
-        start("200 OK", [])
-        return [json.dumps(answer).encode()]
-
-    def conflict(_: str) -> None:
-        raise nemcon.NemconError("CONFLICT", "A row was taken.")
-
-    transact(lambda tx: tx.on("stock").invite(conflict) if len(sent) < 3 else None, url=serve_wsgi(proxy))
-    assert sent == ([None] * 3 if is_old_server else [None, answered[0], answered[0]])

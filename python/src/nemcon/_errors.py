@@ -33,8 +33,6 @@ class NemconError(Exception):
     _abort_reason = ""
     # For NOT_JOINED: whether the called service, or its database, was busy or down.
     _is_unavailable = False
-    # For NOT_JOINED: whether the application's client has then tried the call again.
-    _was_repeated = False
 
     def __init__(self, reason: str, detail: str, retryable: bool = False) -> None:
         super().__init__(reason, detail)

@@ -28,7 +28,7 @@ from ._adapters.sqlalchemy_redirect import allow_redirects, connect_redirected
 from ._adapters.sqlalchemy_transactions import follow_transactions
 from ._calls.option import name_services
 from ._core.bridge import Bridge, in_own_thread
-from ._core.client import Attempts, Transaction
+from ._core.client import Transaction
 from ._core.context import Outcome, within, without_ticket
 from ._core.idempotency import AtomicRequests, Idempotency
 from ._core.lazy import evaluated_async
@@ -49,6 +49,7 @@ from ._scope.unjoined import check_unjoined
 from ._transactions.arguments import NOT_GIVEN, given_key
 from ._transactions.consumer import ConsumeOptions, Consumer, Stop
 from ._transactions.own_transaction import ScopedWork, judged, participant_of, transact_own
+from ._transactions.runs import Begin
 
 __all__ = ["Service", "enlist"]
 
@@ -173,18 +174,8 @@ class Service(BlockingService):
         self._refuse_open_transaction()
         if scope := current_scope():
             await scope.source.run_from_coroutine(await_ended_request)
-        bridge, most = Bridge(), Attempts.given(attempts)
-        return await bridge.run(
-            lambda: transact_own(
-                self._source,
-                _scoped(bridge, work),
-                timeout_s,
-                most,
-                given_key(key),
-                shared=shared,
-                fingerprint=fingerprint,
-            )
-        )
+        bridge, begin = Bridge(), Begin(attempts, key=given_key(key), fingerprint=fingerprint, shared=shared)
+        return await bridge.run(lambda: transact_own(self._source, _scoped(bridge, work), timeout_s, begin))
 
     async def atomic_async[T](
         self,
@@ -268,7 +259,7 @@ async def _entered(scope: Scope, ticket: str | None, prepares: Callable[[], bool
     finally:
         await asyncio.shield(_spawn(close()))
         scope.is_answered = True
-    scope.check_response()
+    scope.check()
 
 
 def _spawn(work: Awaitable[None]) -> asyncio.Future[None]:

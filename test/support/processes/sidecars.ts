@@ -106,6 +106,10 @@ export class Sidecars {
     return Promise.resolve();
   }
 
+  variablesFor({ local }: Place): Record<string, string> {
+    return { NEMCON_URL: at(local) };
+  }
+
   /** Where the library of this service connects. */
   coordinatorsFor(_place: Place): string {
     return this.coordinator.address;

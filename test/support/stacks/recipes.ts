@@ -138,6 +138,7 @@ export class Services {
     const ports = { application: this.places[name].application, nginx: nginx!, workers: own };
     const env = {
       NEMCON_URL: at(this.places[name].local),
+      ...(name === "django" && this.group.variablesFor(this.places[name])),
       NEMCON_COORDINATORS: this.group.coordinatorsFor(this.places[name]),
       PYTHONPATH: pathOf("../../../python/src"),
     };

@@ -49,6 +49,16 @@ export class ServedSidecars extends Sidecars {
     return `127.0.0.1:${local}`;
   }
 
+  /** For an application that asks both servers itself. */
+  override variablesFor({ name }: Place): Record<string, string> {
+    return {
+      NEMCON_URL: this.addresses.map((address) => `https://${address}`).join(),
+      NEMCON_TLS_AUTHORITY: this.fileOf("authority.pem"),
+      NEMCON_TLS_CERTIFICATE: this.fileOf(`app-${name}.pem`),
+      NEMCON_TLS_KEY: this.fileOf(`app-${name}.key`),
+    };
+  }
+
   override async close(): Promise<void> {
     await Promise.all(this.servers.map((each) => each.kill()));
     await super.close();

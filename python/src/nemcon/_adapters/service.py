@@ -4,7 +4,7 @@ import inspect
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
-from .._core.client import Attempts, Transaction
+from .._core.client import Transaction
 from .._core.context import ClientAttempt, ReadOnlyCall, after_decision, place, set_rollback_only, transaction_id
 from .._core.lazy import evaluated, finished
 from .._core.messages import Message, send
@@ -15,6 +15,7 @@ from .._scope.scope import Scope, current_scope
 from .._transactions.arguments import NOT_GIVEN, check_work, given_key
 from .._transactions.consumer import ConsumeOptions, Consumer, Stop
 from .._transactions.own_transaction import participant_of, scoped, transact_own
+from .._transactions.runs import Begin
 
 
 class BlockingService:
@@ -51,15 +52,8 @@ class BlockingService:
         self._require_sync("transact_async")
         self._refuse_open_transaction()
         await_ended_request()
-        return transact_own(
-            self._source,
-            scoped(work),
-            timeout_s,
-            Attempts.given(attempts),
-            given_key(key),
-            shared=shared,
-            fingerprint=fingerprint,
-        )
+        begin = Begin(attempts, key=given_key(key), fingerprint=fingerprint, shared=shared)
+        return transact_own(self._source, scoped(work), timeout_s, begin)
 
     def atomic[T](
         self,

@@ -8,6 +8,7 @@ from urllib.parse import unquote, urlsplit
 from .._errors import NemconError
 
 LOOPBACK = {"localhost", "127.0.0.1", "0.0.0.0", "::1"}
+ANY_PORT = 0
 DEFAULT_PORTS = {"http": 80, "https": 443, "grpc": 443}
 
 
@@ -26,7 +27,8 @@ class Address(NamedTuple):
         is_same_scheme = self.scheme == called.scheme or "grpc" in (self.scheme, called.scheme)
         return (
             is_same_scheme
-            and (self.host, self.port) == (called.host, called.port)
+            and self.host == called.host
+            and self.port in (ANY_PORT, called.port)
             and called.path.startswith(self.path)
         )
 
@@ -68,3 +70,11 @@ def checked_address(text: str) -> Address:
         'The option services takes origins such as "http://stock:3000" or "grpc://stock:50051", with an optional path, '
         f'without a query, a wildcard or credentials, and not "{given}".',
     )
+
+
+def listed_address(text: str) -> Address:
+    """An entry of NEMCON_SERVICES may also be HOST:PORT, or a host with any port."""
+    if "://" in text:
+        return checked_address(text)
+    address = checked_address(f"grpc://{text}")
+    return address if re.search(r":\d+(/|$)", text) else address._replace(port=ANY_PORT)

@@ -2,15 +2,15 @@
 
 import functools
 import importlib
+import os
 from collections.abc import Mapping
 from contextlib import suppress
 from importlib.util import find_spec
 
-from .._core.proof import proof_of
 from .._core.source import Services
 from .._errors import NemconError
 from . import with_httpx
-from .addresses import checked_address
+from .addresses import checked_address, listed_address
 from .call import NamedService
 from .services import named_services
 
@@ -25,18 +25,27 @@ def name_services(services: Services | None) -> None:
     given = {} if services is None else services
     if not isinstance(given, Mapping) or not all(isinstance(each, str) for each in given):
         raise NemconError("INVALID_REQUEST", MISTAKE)
-    named = {checked_address(address): _named_service(address, entry) for address, entry in given.items()}
+    named = {checked_address(address): _named_service(entry) for address, entry in given.items()}
+    for entry in _listed("NEMCON_SERVICES") if services is None else ():
+        address, _, participant = entry.partition("=")
+        if not participant:
+            raise NemconError("CONFIG_INVALID", "NEMCON_SERVICES has entries such as stock:8001=stock.")
+        named[listed_address(address)] = _named_service(participant)
     # Without any address the usual clients still mark their writes, which an enlisted service then refuses.
     _watch_clients(CLIENTS if named else ("urllib", "httpx"))
     named_services.update(named)
 
 
-def _named_service(address: str, entry: object) -> NamedService:
+def _listed(variable: str) -> list[str]:
+    return os.environ.get(variable, "").replace(",", " ").split()
+
+
+def _named_service(entry: object) -> NamedService:
     fields = {"probe": True, **entry} if isinstance(entry, Mapping) else {"participant": entry, "probe": True}
     participant, probes = fields.pop("participant", None), fields.pop("probe")
     if fields or not (isinstance(participant, str) and participant and isinstance(probes, bool)):
         raise NemconError("INVALID_REQUEST", MISTAKE)
-    return NamedService(participant, proof_of(address) if probes else None)
+    return NamedService(participant, probes and participant not in _listed("NEMCON_NO_PROBE"))
 
 
 @functools.cache

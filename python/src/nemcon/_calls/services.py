@@ -47,7 +47,7 @@ def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call |
         return None
     service = service_at(called)
     if service is not None and scope is not None:
-        return Call(scope, service, name, writes, _checked_accept(scope, given))
+        return Call(scope, service, method, called, _checked_accept(scope, given))
     if writes:
         if service is not None:
             raise _refusal(run, CLIENT_TRANSACT.format(name))

@@ -12,9 +12,7 @@ from grpc.aio import _channel as _aio_channel
 
 from .._core.context import bind, place, within, without_context
 from .._core.patch import require_members
-from .._errors import FAILURE_HEADER
-from .answer import Answer
-from .call import Call
+from .call import FAILURE, Answer, Call
 from .grpc_status import REPEAT_TRAILER, http_status_of
 from .marks import CONTEXT_HEADER, mark_of
 from .services import call_to, is_in_transaction
@@ -111,17 +109,13 @@ def _with_ticket(call: Call, options: dict[str, Any]) -> dict[str, Any]:
 
 def _answer(code: Any, details: str | None, trailers: Any) -> Answer:
     if code == grpc.StatusCode.UNAVAILABLE and DROPPED.match(details or ""):
-        return Answer(500, summary="gave no answer")
+        return Answer(500, {})
     by_name = dict(iter(trailers or ()))
     # A server in Go can't add a trailer to its answer to a probe.
     if (details or "").startswith("TICKET_REFUSED"):
-        by_name.setdefault(FAILURE_HEADER.lower(), details)
-    return Answer(
-        http_status_of(code),
-        by_name.get(FAILURE_HEADER.lower(), ""),
-        f"answered {code.name}",
-        REPEAT_TRAILER in by_name,
-    )
+        by_name.setdefault(FAILURE, details)
+    headers = {FAILURE: by_name[FAILURE]} if FAILURE in by_name else {}
+    return Answer(http_status_of(code), headers, REPEAT_TRAILER in by_name)
 
 
 def _answer_of(ended: Any) -> Answer:

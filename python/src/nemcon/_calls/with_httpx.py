@@ -5,8 +5,7 @@ import functools
 from typing import Any
 
 from .._errors import FAILURE_HEADER
-from .answer import Answer, http_answer
-from .call import Call
+from .call import Answer, Call, http_answer
 from .marks import CONTEXT_HEADER, mark_of, note_answer
 from .services import call_to
 

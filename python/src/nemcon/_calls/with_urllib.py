@@ -10,7 +10,7 @@ from .._core.client import _opener
 from .._core.context import place, without_context
 from .._errors import FAILURE_HEADER
 from .addresses import url_of
-from .answer import http_answer
+from .call import http_answer
 from .marks import CONTEXT_HEADER, mark_of, note_answer
 from .services import call_to
 
@@ -26,7 +26,7 @@ def _carry_tickets(handlers: Any) -> None:
     @functools.wraps(plain)
     def do_open(handler: Any, http_class: Any, req: Any, **options: Any) -> Any:
         if getattr(handler, "parent", None) is _opener and not req.has_header("Nemcon-call"):
-            # A gateway may serve the coordinator at the address of a named service.
+            # This is the probe of `fetch`.
             with without_context():
                 return plain(handler, http_class, req, **options)
         call = call_to(req.get_method(), req.full_url, req.header_items())

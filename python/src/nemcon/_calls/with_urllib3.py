@@ -9,7 +9,7 @@ from urllib3._collections import HTTPHeaderDict
 from .._core.context import without_context
 from .._core.patch import require_members
 from .addresses import url_of
-from .answer import http_answer
+from .call import http_answer
 from .services import call_to
 
 

@@ -26,10 +26,9 @@ Services = Mapping[str, str | Mapping[str, str | bool]]
 # Takes a driver's keyword arguments and its name, and returns those for another address.
 Redirect = Callable[[dict[str, Any], str], dict[str, Any]]
 
-NEEDS_SIDECAR = "Run the service under nemcon sidecar, or set its options url and participant."
+NEEDS_SETTINGS = "Set NEMCON_URL and NEMCON_PARTICIPANT, or the options url and participant."
 OTHER_COORDINATOR = (
-    "Another coordinator has begun the transaction. "
-    "In place of the option url, run the service under a nemcon sidecar that names all coordinators."
+    "Another coordinator has begun the transaction. Name all coordinators in NEMCON_URL, or in the option url."
 )
 
 

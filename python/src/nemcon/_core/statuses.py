@@ -5,6 +5,8 @@ import re
 from .._errors import NemconError
 
 ACCEPT_HEADER = "Nemcon-Accept"
+# These headers describe a body, which a probe lacks.
+OF_BODY = ("content-length", "content-type", "content-encoding", "transfer-encoding", "expect")
 
 
 def may_write(method: str) -> bool:
@@ -29,8 +31,3 @@ def counted_status(status: int, hides_failure: bool) -> int:
 def is_failure(status: int, accepted: frozenset[int]) -> bool:
     """For a handler's own response, which may well be a redirect, as after a form."""
     return status >= 400 and status not in accepted
-
-
-def is_failed_call(status: int, accepted: frozenset[int]) -> bool:
-    """A redirect may lead to a login page, and so does not show that the call was carried out."""
-    return status >= 300 and status not in accepted

@@ -7,7 +7,8 @@ from contextlib import contextmanager, suppress
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from .._core.client import ABORT_S, Branch, Transaction, _Api, join_at_coordinator, open_join
+from .._core.api import ABORT_S, Api
+from .._core.client import Branch, Transaction, join_at_coordinator, open_join
 from .._core.messages import NO_TRANSACTION
 from .._errors import TICKET_HEADER, NemconError
 from .claims import Effect, Effects
@@ -68,21 +69,21 @@ class Join:
             if self._outer is not None and self._outer.transaction._ticket == self.ticket:
                 joined = self._outer
             else:
-                self._joined = self._joined or join_at_coordinator(_Api(url or self._url, timeout_s), self.ticket)
+                self._joined = self._joined or join_at_coordinator(Api(url or self._url, timeout_s), self.ticket)
                 joined = self._joined
-        api = _Api(joined.transaction._api.url, timeout_s)
+        api = Api(joined.transaction._api.url, timeout_s)
         return Transaction(api, joined.transaction.id, self.ticket).on(joined.participant)
 
     def open_part(self, timeout_s: float) -> dict[str, Any]:
         """Joins on SQLite, and waits for the file's turn. Returns the part's statements."""
-        api = _Api(self._url, timeout_s)
-        part = api.post_text("/v1/parts?commit=blocked", "{}", {TICKET_HEADER: self.ticket})
+        api = Api(self._url, timeout_s)
+        part = api.send("/v1/parts?commit=blocked", "{}", {TICKET_HEADER: self.ticket})
         self._joined = Transaction(api, part["transaction"], self.ticket).on(part["participant"])
         return part
 
     def close_part(self, path: str, rows: str) -> None:
         """Hands the part's rows in, which also leaves."""
-        _Api(self._url, TIMEOUT_S).post_text(path, rows, {TICKET_HEADER: self.ticket})
+        Api(self._url, TIMEOUT_S).send(path, rows, {TICKET_HEADER: self.ticket})
         self._has_left = True
 
     def give_up_part(self, failure: NemconError) -> None:
@@ -129,7 +130,7 @@ class Join:
     def leave(self, timeout_s: float = TIMEOUT_S) -> None:
         if self._joined is not None and not self._has_left:
             self._has_left = True
-            _Api(self._joined.transaction._api.url, timeout_s).post("leave", {}, {TICKET_HEADER: self.ticket})
+            Api(self._joined.transaction._api.url, timeout_s).post("leave", {}, {TICKET_HEADER: self.ticket})
 
 
 def _calls(operations: list[dict[str, Any]]) -> Iterator[list[dict[str, Any]]]:

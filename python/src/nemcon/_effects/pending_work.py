@@ -7,6 +7,7 @@ from contextlib import closing
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from urllib.parse import urlsplit
 
+from .._core.api import Api
 from .._core.context import without_context
 from .._core.warnings import log
 
@@ -21,7 +22,7 @@ def follow_response(url: str, context: str, transaction: str, work: Callable[[st
     To be called before the response is sent. Runs `work` in a thread, with `committed`, `aborted` or `discarded`,
     while the proxy waits. It does not run if the sidecar has not begun the transaction, or has died.
     """
-    connection = HTTPConnection(urlsplit(url).netloc, timeout=ACCEPT_S)
+    connection = HTTPConnection(urlsplit(Api(url, ACCEPT_S).address).netloc, timeout=ACCEPT_S)
     try:
         body = json.dumps({"context": context})
         connection.request("POST", "/v1/pending-work", body, {"Content-Type": "application/json"})

@@ -8,12 +8,11 @@ import json
 import re
 import zlib
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any
 
-from .._core.client import Attempts, Transaction
+from .._core.client import Transaction
 from .._core.context import without_context
 from .._core.exchange import Exchange, current_exchange
 from .._core.source import Source
@@ -22,6 +21,7 @@ from .._core.warnings import warn
 from .._errors import NemconError, OutcomeUnknown, is_passing
 from .._scope.scope import Scope
 from .._transactions.own_transaction import transact_own
+from .._transactions.runs import Begin, FailedResponse
 
 UNSTORED_HEADERS = ("set-cookie", "date", "connection", "keep-alive", "transfer-encoding", "content-length")
 # A client repeats its request after these, so they always roll back.
@@ -32,7 +32,7 @@ LAST_ROUND = 15
 VALUE_LENGTH = 65_536
 REPLAYED = ("Idempotent-Replayed", "true")
 # A handler is not written to run twice for one request, so the retry is left to its caller.
-ONCE = Attempts(1)
+ONCE = 1
 RETRY = ("Retry-After", "1")
 
 
@@ -49,10 +49,6 @@ class Refusal(Exception):
     def __init__(self, status: int, reason: str, message: str, *headers: tuple[str, str]) -> None:
         body = json.dumps({"reason": reason, "message": message}).encode()
         self.answer = _with_length(status, [("Content-Type", "application/json"), *headers], body)
-
-
-class _RolledBack(Exception):
-    """The application's own response has rolled its request back."""
 
 
 def _with_length(status: int, headers: list[tuple[str, str]], body: bytes) -> Answer:
@@ -93,18 +89,8 @@ class KeyedRequest:
         for number in range(LAST_ROUND + 1):
             run.is_last_round = number == LAST_ROUND
             try:
-                key = f"{self._key}:{number}"
-                stored = transact_own(
-                    self._source,
-                    run.work,
-                    self.options.timeout_s,
-                    ONCE,
-                    key,
-                    shared=self.options.shared,
-                    exchange=run.exchange,
-                )
-            except _RolledBack:
-                return run.answer
+                begin = Begin(ONCE, key=f"{self._key}:{number}", shared=self.options.shared)
+                stored = transact_own(self._source, run.work, self.options.timeout_s, begin, exchange=run.exchange)
             except NemconError as error:
                 raise run.refusal_for(error) from error
             if stored is run.value:
@@ -125,8 +111,8 @@ def answer_atomically(source: Source, handle: Callable[[Scope, str], Answer]) ->
     assert options is not None
     run = _Run("", handle, current_exchange().for_middleware())
     try:
-        with suppress(_RolledBack), without_context():
-            transact_own(source, run.work, options.timeout_s, ONCE, shared=options.shared, exchange=run.exchange)
+        with without_context():
+            transact_own(source, run.work, options.timeout_s, Begin(ONCE, shared=options.shared), exchange=run.exchange)
     except NemconError as error:
         return run.refusal_for(error).answer
     return run.answer
@@ -162,7 +148,7 @@ class _Run:
             ):
                 # Unlike a caller with a ticket, this client would not learn of the rollback.
                 raise scope.rollback_cause
-            raise _RolledBack
+            raise FailedResponse(self.value, self.answer.status)
         self.value = self._to_store(scope, self.answer) if self._fingerprint else {}
         return self.value
 

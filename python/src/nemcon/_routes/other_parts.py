@@ -6,7 +6,7 @@ This finds the tables where that may have changed a result.
 import weakref
 from typing import NamedTuple
 
-from .._core.source import NEEDS_SIDECAR, Borrowed, Source
+from .._core.source import NEEDS_SETTINGS, Borrowed, Source
 from .._core.sql import Facts, literal
 from .._errors import NemconError, sql_state
 
@@ -187,5 +187,5 @@ class OtherParts:
 
     def _unseen(self, table: str, what: str) -> Unseen:
         rerun = "The calls need a shared session."
-        remedy = f"{rerun if self._source.can_share else NEEDS_SIDECAR} For different rows, set independent_calls."
+        remedy = f"{rerun if self._source.can_share else NEEDS_SETTINGS} For different rows, set independent_calls."
         return Unseen("INVALID_REQUEST", f"This call uses the table {table}, and {what}. {remedy}")

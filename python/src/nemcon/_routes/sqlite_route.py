@@ -9,7 +9,7 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import Any
 
-from .._core.client import _Api
+from .._core.api import Api
 from .._core.source import Borrowed, Source
 from .._core.sql import Facts
 from .._effects.join import TIMEOUT_S, Join
@@ -24,7 +24,7 @@ RELEASE = "RELEASE nemcon_local"
 ON = {"on", "true", "yes", "1"}
 OFF = {"off", "false", "no", "0"}
 
-NEEDS_PARTS = "On SQLite, run the service under nemcon sidecar --parts allowed, or set its option url."
+NEEDS_PARTS = "On SQLite, set NEMCON_URL to the nemcon serve or sidecar that has this file, with --parts allowed."
 ROLLED_BACK = (
     "A statement has made SQLite roll back the whole request, as OR ROLLBACK, RAISE(ROLLBACK) or a full disk do. "
     "Under a ticket use ABORT."
@@ -140,7 +140,7 @@ class SqliteRoute(Route):
     def _ask_coordinator(self) -> str | None:
         """The coordinator reports `committing` until the participants have applied the commit."""
         try:
-            state: str = _Api(self._url, TIMEOUT_S).get(f"transactions/{self._transaction}")["state"]
+            state: str = Api(self._url, TIMEOUT_S).get(f"transactions/{self._transaction}")["state"]
         except NemconError as error:
             if error.retryable or error.reason in OF_OUTAGE:
                 raise

@@ -1,53 +1,48 @@
 """What a scope knows of its outgoing calls."""
 
+import math
 import threading
 
-from .._core.client import Branch
+from .._core.api import Api
+from .._core.run import Run, Target
+from .._effects.join import TIMEOUT_S, Join
 from .._errors import NemconError
+from .._gate.progress import Progress
 
 
 class ScopeCalls:
-    def __init__(self, own: Branch | None) -> None:
-        """`own` is the service's branch, if the service has begun the transaction."""
-        self.own = own
+    def __init__(self, run: Run | None) -> None:
+        """`run` is given if the service has begun the transaction. A request with a ticket opens one for its calls."""
+        self.run = run
         self.under_way: set[object] = set()
         self.may_have_written = False
-        # The first refusal of a call that may write. The request goes on, but it can't commit.
-        self.refusal: NemconError | None = None
         # The origins to which named services have redirected its calls.
         self.redirected_to: set[object] = set()
-        # By the name of a call: the status after which clients try again, such as 429.
-        self.deferrals: dict[str, int] = {}
-        # By the name of a call: the abort that its callee's outage has caused.
-        self.outages: dict[str, NemconError] = {}
-        # The failures of calls that another run would meet too.
-        self.lasting_failures: list[NemconError] = []
         self._is_sealed = False
-        self.has_called = False
         self._lock = threading.Lock()
+        self._opening = threading.Lock()
 
     def add(self, call: object) -> bool:
         """Returns False if the scope has begun to prepare."""
         with self._lock:
             if not self._is_sealed:
                 self.under_way.add(call)
-                self.has_called = True
             return not self._is_sealed
 
+    def run_for(self, first: Target, join: Join, progress: Progress) -> Run:
+        with self._opening:
+            if self.run is None:
+                left_s = TIMEOUT_S if math.isinf(progress.deadline) else progress.left_s
+                with join.shared_join(None, left_s) as own:
+                    run = Run(Api(own.transaction._api.url, left_s))
+                    joins = {"ticket": join.ticket, "call": progress.header(), "isHeld": True}
+                    run.open({"participant": own.participant, "joins": joins}, [first], {})
+                self.run = run
+            return self.run
+
     def seal(self) -> None:
-        """Raises unless the calls allow a commit. The scope has waited for them, but a thread may have begun one."""
+        """The scope has waited for its calls, but a thread may have begun another."""
         with self._lock:
             self._is_sealed = True
             if self.under_way:
                 raise NemconError("INVALID_REQUEST", "A thread began a call while its request ended. Wait for it.")
-        if self.refusal is not None:
-            raise self.refusal
-
-    def account_of(self, failure: NemconError | None) -> str | None:
-        """
-        What the coordinator has to hear if the request rolls back. A retry with the same ticket could otherwise join
-        again, and commit together with the calls of this try.
-        """
-        if self.own is not None or not self.has_called:
-            return None
-        return "Its request has rolled back." if failure is None else f"{failure.reason} {failure.detail}"

@@ -9,6 +9,7 @@ from .._core.client import Branch
 from .._core.context import JoinedRequest, Outcome, place, within, without_context
 from .._core.lazy import finished
 from .._core.response import has_graphql_errors, response_of
+from .._core.run import Run, rolled_back_with
 from .._core.source import OTHER_COORDINATOR, Source
 from .._core.statuses import counted_status, is_failure
 from .._core.warnings import id_for_log, log, warn
@@ -55,7 +56,7 @@ class Scope(JoinedRequest):
         self.source = source
         self.effects = Effects(is_own_transaction=own is not None)
         self.join = Join(self.effects, source.options.url, own)
-        self.calls = ScopeCalls(own)
+        self.calls = ScopeCalls(None if own is None else own.transaction._run)
         self.atomic_blocks: set[object] = set()
         self._settings_at_join: dict[str, str] = {}
         self.has_lost_connection = False
@@ -81,7 +82,8 @@ class Scope(JoinedRequest):
         self._decision = Decision(source)
         self._has_committed = False
         self._response_bytes = 0
-        self._keeps_response = False
+        # That of the handler's response, or 0 if it has none.
+        self._status = 0
 
     def fail(self, failure: NemconError) -> NemconError:
         """Makes the request fail with its first cause, even if the application catches the returned error."""
@@ -115,8 +117,7 @@ class Scope(JoinedRequest):
 
     def accepts(self, status: int, body: bytes) -> bool:
         """Whether a request with this response prepares."""
-        # A handler that asks for the rollback after a failed call has put that failure into its own response.
-        self._keeps_response = self.is_rollback_only and status < 500 and self.failure in self.calls.lasting_failures
+        self._status = status
         if status >= 500 or self.is_rollback_only:
             return False
         response = response_of(status, body)
@@ -125,7 +126,6 @@ class Scope(JoinedRequest):
         self.is_rollback_only = (
             status in self.rollback_statuses
             or (self.calls.may_have_written and self.reports_failure(status))
-            or (self.calls.refusal is not None and counted_status(status, self.hides_failure) >= 400)
             or (rollback_if is not None and bool(finished(rollback_if(response))))
         )
         return not self.is_rollback_only
@@ -273,20 +273,49 @@ class Scope(JoinedRequest):
             self.fail(database_failure("Ending the request", error))
         account = None
         if prepared is None:
-            account = self._account_of_failure(route) or self.calls.account_of(self.failure)
+            account = self._account_of_failure(route)
             route.abandon()
         self.join.seal()
         self.is_prepared = prepared is not None
         self._decision.close(prepared)
         self.is_open = False
         self.has_lost_connection = not route.database.release()
-        if account is not None:
+        # nemcon hears first of the calls, which may explain the rollback, unless another run needs other settings.
+        is_urgent = account is not None and account.startswith(("UNSHARED ", "CONFLICT "))
+        if prepared is None and not is_urgent and self._joined_run is not None:
+            self.source.run_blocking(self._report_rollback)
+        elif account is not None:
             self.source.run_blocking(lambda: self._report(account))
         elif prepared is None and self.join.has_work and not route.is_in_branch:
             self.source.run_blocking(self.join.abandon)
         if prepared is None:
             self.effects.abandon()
         return True
+
+    @property
+    def _joined_run(self) -> Run | None:
+        """That of a request in the middle of a chain. A transaction that the service has begun reports its own."""
+        return self.calls.run if self._own is None else None
+
+    def _report_calls(self, **ending: object) -> None:
+        """Raises why the transaction has aborted, unless the handler's own response or error tells that."""
+        assert self._joined_run is not None
+        answer = self._joined_run.end(self.failure, **ending)
+        if answer["outcome"] != "open" and not (answer["isOwn"] and answer["reason"] == "NOT_ACTIVE"):
+            raise NemconError(answer["reason"], answer["detail"])
+
+    def _report_rollback(self) -> None:
+        """The services that it has called must not commit either."""
+        try:
+            if self._status >= 400:
+                self._report_calls(**rolled_back_with(self._status))
+            else:
+                self._report_calls(threw="set_rollback_only" if self.is_rollback_only else "an exception")
+        except NemconError as cause:
+            # A call that gets no ticket only shows that the transaction has aborted.
+            if self.failure is not None and self.failure.reason == "NOT_ACTIVE" and cause.reason == "CONFLICT":
+                self.failure = None
+            self.fail(cause)
 
     def _report(self, account: str) -> None:
         try:
@@ -297,6 +326,8 @@ class Scope(JoinedRequest):
 
     def _prepare(self, route: Route) -> None:
         self.calls.seal()
+        if self._joined_run is not None:
+            self.source.run_blocking(self._report_calls)
         if route.others is not None:
             route.others.check_earlier()
             if self.may_have_invited:
@@ -389,12 +420,7 @@ class Scope(JoinedRequest):
         finally:
             self.close(is_done)
             self.is_answered = True
-        self.check_response()
-
-    def check_response(self) -> None:
-        """Raises the failure that has to replace the handler's response."""
-        if not self._keeps_response:
-            self.check()
+        self.check()
 
 
 def current_scope() -> Scope | None:

@@ -5,12 +5,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from .._core.client import Attempts, Transaction
+from .._core.client import Transaction
 from .._core.messages import Message, received
 from .._core.source import Source
 from .._errors import NemconError, is_passing
 from .._scope.scope import Scope
 from .own_transaction import ScopedWork, transact_own
+from .runs import UNTIL_TIMEOUT, Begin
 
 # Makes the work for a batch. The work calls the given function for its messages, once it has joined.
 Handling = Callable[[Callable[[], list[Message]]], ScopedWork[object]]
@@ -66,7 +67,7 @@ class Attempt:
                 self._was_too_slow = self._used_share() >= TIMED_OUT_SHARE and not is_excused
 
         try:
-            transact_own(self._source, work, self._timeout_s, Attempts(), before_join=take_first)
+            transact_own(self._source, work, self._timeout_s, Begin(UNTIL_TIMEOUT), before_join=take_first)
         except Exception as error:
             return self._judge(error)
         return Handled("taken")

@@ -14,7 +14,8 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 from urllib.parse import quote, urlencode
 
-from .._core.client import ABORT_S, Result, Transaction, _Api
+from .._core.api import ABORT_S, Api
+from .._core.client import Result, Transaction
 from .._core.context import without_context
 from .._core.messages import check_name
 from .._core.source import Source
@@ -70,7 +71,7 @@ class Consumer:
     def __init__(self, source: Source, options: ConsumeOptions, handling: Handling, stops: list[Stop | None]) -> None:
         # Without a participant or an address every batch would wait for ever, so both are checked here.
         participant_of(source)
-        self._first_contact = _Api(source.options.url, options.timeout_s)
+        self._first_contact = Api(source.options.url, options.timeout_s)
         self._url = self._first_contact.url
         self._source = source
         self._options = options
@@ -127,7 +128,7 @@ class Consumer:
         options = self._options
         query = {"at": options.at, "consumer": options.name, "worker": worker, "lanes": options.lanes or 0}
         query |= {"limit": options.most, "waitMs": wait_ms, "holdMs": hold_ms}
-        api = _Api(self._url, timeout_s + wait_ms / 1000)
+        api = Api(self._url, timeout_s + wait_ms / 1000)
         return api.get(f"messages/{quote(options.topic, '')}?{urlencode(query)}")
 
     def _release(self, worker: str) -> None:

@@ -1,24 +1,23 @@
 """A transaction that an enlisted service begins itself. Its work runs in a scope, as a request with a ticket does."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from dataclasses import replace
 
 from .._core.admission import Admission
-from .._core.client import Attempts, Transaction, _Api, run_transaction
+from .._core.api import Api
+from .._core.client import Transaction
 from .._core.exchange import Exchange
 from .._core.lazy import evaluated, finished
 from .._core.source import Source
 from .._errors import NemconError, TransactionAborted, is_cancellation
 from .._scope.scope import Scope
+from .runs import Begin, FailedResponse, run_transaction
 
 # Enters the scope with the ticket, and runs the application's work there.
 type ScopedWork[T] = Callable[[Scope, str, Transaction], T]
 
 EVICTIONS_S = 5
 FRAMEWORKS = ("django", "starlette", "werkzeug")
-
-
-class _FailedResponse(Exception):
-    """Its argument is a response that the work has returned, and that rolls it back."""
 
 
 def judged[T](scope: Scope, result: T) -> T:
@@ -31,14 +30,14 @@ def judged[T](scope: Scope, result: T) -> T:
     if is_of_framework and hasattr(response, "set_cookie"):
         status = rest[0] if rest and isinstance(rest[0], int) else getattr(response, "status_code", 200)
     if status >= (400 if scope.calls.may_have_written else 500):
-        raise _FailedResponse(result)
+        raise FailedResponse(result, status)
     return result
 
 
 def participant_of(source: Source) -> str:
     participant = source.participant
     if not participant:
-        raise NemconError("INVALID_REQUEST", "Without a sidecar, the option participant must name this database's.")
+        raise NemconError("INVALID_REQUEST", "NEMCON_PARTICIPANT or the option participant must name this database's.")
     return participant
 
 
@@ -56,49 +55,47 @@ def transact_own[T](
     source: Source,
     work: ScopedWork[T],
     timeout_s: float,
-    attempts: Attempts,
-    key: str | None = None,
+    begin: Begin,
     before_join: Callable[[Transaction], object] | None = None,
-    shared: Sequence[str] = (),
     exchange: Exchange | None = None,
-    fingerprint: str | None = None,
 ) -> T:
-    participant = participant_of(source)
+    begin = replace(begin, participant=participant_of(source))
     scopes: list[Scope] = []
 
-    def run(transaction: Transaction) -> T:
+    def run(transaction: Transaction, ticket: str) -> T:
+        assert transaction._run is not None
+        transaction._run.note_ticket(begin.participant, ticket)
+        admission.note_operation()
         if before_join is not None:
             before_join(transaction)
-        branch = transaction.on(participant)
-        ticket = branch._new_ticket()
-        scope = Scope(source, own=branch)
+        scope = Scope(source, own=transaction.on(begin.participant))
         scopes.append(scope)
         try:
             return work(scope, ticket, transaction)
         except Exception as error:
-            if transaction._ending is not None:
-                raise
-            # The error may only be the sign of an abort, such as a lock wait that the participant has cancelled.
-            ending = branch._report_failed_call(ticket, error)
-            if ending.reason == "NOT_JOINED" and scope.has_lost_connection:
-                ending = TransactionAborted("BRANCH_LOST", "The service has lost its database connection.", True)
-            elif ending.reason == "NOT_JOINED" and is_cancellation(error):
-                # A participant also cancels lock waits when the coordinator is down, and can't tell of the abort.
-                ending = TransactionAborted("CONFLICT", "A statement of the service was cancelled.", True)
-            transaction._ending = ending
-            if ending.reason == "NOT_JOINED":
-                raise
-            raise ending from error
+            outage = _outage_behind(error, scope)
+            transaction._ending = transaction._ending or outage or scope.failure
+            if outage is not None and transaction._ending is outage:
+                raise outage from error
+            raise
 
-    admission = Admission(run, timeout_s, source, has_key=key is not None)
-    api = _Api(source.options.url, timeout_s)
+    admission = Admission(run, timeout_s, source, has_key=begin.key is not None)
     try:
-        return run_transaction(api, admission, run, key, participant, shared, attempts, exchange, fingerprint)
-    except _FailedResponse as failed:
-        response: T = failed.args[0]
+        return run_transaction(Api(source.options.url, timeout_s), admission, run, begin, exchange)
+    except FailedResponse as failed:
+        response: T = failed.response
         return response
     finally:
         # A later eviction would delete what the caller writes next.
         for each in scopes:
             if each.evictions_done is not None:
                 each.evictions_done.wait(EVICTIONS_S)
+
+
+def _outage_behind(error: Exception, scope: Scope) -> TransactionAborted | None:
+    if scope.has_lost_connection:
+        return TransactionAborted("BRANCH_LOST", "The service has lost its database connection.", True)
+    # A participant also cancels lock waits when the coordinator is down, and can't tell of the abort.
+    if is_cancellation(error):
+        return TransactionAborted("CONFLICT", "A statement of the service was cancelled.", True)
+    return None

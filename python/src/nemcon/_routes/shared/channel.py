@@ -1,32 +1,25 @@
-"""Sends a part's native statements to its participant, over one HTTP connection."""
+"""Sends a part's native statements to its participant."""
 
 import json
 import math
 import time
 from collections.abc import Sequence
-from http.client import HTTPConnection, HTTPSConnection
 from typing import Any, Literal
 from urllib.parse import quote
-from urllib.request import Request
 
-from ..._core.client import Branch, _Api
-from ..._core.context import without_context
+from ..._core.api import Api
+from ..._core.client import Branch
 from ..._core.values import from_json, to_json
 from ..._effects.join import TIMEOUT_S
 from ..._errors import NemconError, TransactionAborted
 
-# A statement must not be repeated, so it is never sent on a connection that the server may be closing as idle.
-IDLE_S = 1.0
 
-
-class Channel(_Api):
+class Channel(Api):
     def __init__(self, branch: Branch, deadline: float) -> None:
         """`deadline` is the caller's, and is infinite if that is not known."""
         super().__init__(branch.transaction._api.url, TIMEOUT_S)
         self._branch = branch
         self._callers_deadline = deadline
-        self._connection: HTTPConnection | None = None
-        self._used_at = 0.0
 
     def texts(self, statement: str, values: Sequence[object] = ()) -> list[Any]:
         """Runs a statement of nemcon's own, which must not fail."""
@@ -49,8 +42,7 @@ class Channel(_Api):
         body = {"operations": [operation], "native": command, "timeoutMs": self.left_ms()}
         path = f"{transaction.id}/branches/{quote(self._branch.participant, '')}"
         try:
-            with without_context():
-                answer = self.post(path, body, transaction._headers)
+            answer = self.post(path, body, transaction._headers)
         except TransactionAborted:
             raise
         except NemconError as error:
@@ -58,23 +50,6 @@ class Channel(_Api):
         if "reply" not in answer:
             raise NemconError("COORDINATOR_UNREACHABLE", answer.get("detail", "No result came."), retryable=True)
         return answer["reply"]
-
-    def exchange(self, request: Request) -> tuple[Any, bytes]:
-        if self._connection is None or self._connection.sock is None or time.monotonic() > self._used_at + IDLE_S:
-            self.close()
-            kind = HTTPSConnection if request.type == "https" else HTTPConnection
-            self._connection = kind(request.host, timeout=self.left_s())
-            self._connection.connect()
-        self._connection.sock.settimeout(self.left_s())
-        self._connection.request("POST", request.selector, request.data, request.headers)
-        response = self._connection.getresponse()
-        body = response.read()
-        self._used_at = time.monotonic()
-        return response, body
-
-    def close(self) -> None:
-        if self._connection is not None:
-            self._connection.close()
 
 
 def _explained(error: NemconError) -> NemconError:

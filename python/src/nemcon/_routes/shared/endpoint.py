@@ -7,7 +7,7 @@ import socket
 import sys
 import threading
 from collections.abc import Callable, Iterable
-from contextlib import closing, suppress
+from contextlib import suppress
 from io import BufferedIOBase
 from typing import Any
 
@@ -54,7 +54,7 @@ class Endpoint:
         self._is_closed = True
 
     def _run(self, listener: socket.socket) -> None:
-        with listener, closing(self._relay):
+        with listener:
             listener.settimeout(LOGIN_S)
             while not (self.has_driver or self._is_closed):
                 with suppress(OSError), listener.accept()[0] as client, client.makefile("rb") as stream:

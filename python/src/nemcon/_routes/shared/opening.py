@@ -1,11 +1,11 @@
 """Joins with a shared ticket, and connects the service's driver to the branch."""
 
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import partial
 
 from ..._core.client import Branch
-from ..._core.source import NEEDS_SIDECAR, Borrowed, Source
+from ..._core.source import NEEDS_SETTINGS, Borrowed, Source
 from ..._effects.join import TIMEOUT_S, Join
 from ..._errors import NemconError
 from ..joining import refusal_of_join
@@ -25,7 +25,7 @@ OWN_CREATOR = (
 def open_shared(source: Source, join: Join, deadline: float, fail: Callable[[NemconError], object]) -> SharedRoute:
     if not source.can_share:
         detail = (
-            f"The calls of this transaction share a database session, which this service can't join. {NEEDS_SIDECAR}"
+            f"The calls of this transaction share a database session, which this service can't join. {NEEDS_SETTINGS}"
         )
         raise NemconError("TICKET_REFUSED", detail)
     # A refusal for load has to precede the join, or the caller could not repeat its call.
@@ -34,8 +34,7 @@ def open_shared(source: Source, join: Join, deadline: float, fail: Callable[[Nem
     isolation = source.options.isolation or sample.isolation
 
     def adopt_sample() -> Adopted:
-        with closing(Channel(branch, deadline)) as channel:
-            return adopt(channel, sample, isolation, source.options.guard)
+        return adopt(Channel(branch, deadline), sample, isolation, source.options.guard)
 
     adopted = source.run_blocking(adopt_sample)
     relay = Relay(Channel(branch, deadline), fail)

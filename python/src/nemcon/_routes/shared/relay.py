@@ -48,9 +48,6 @@ class Relay:
         self.failure = self.failure or failure
         self._fail_scope(failure)
 
-    def close(self) -> None:
-        self._channel.close()
-
     def describe(self, query: Query) -> list[Message]:
         if first_words(query.text)[0] in WITHOUT_ROWS:
             return [Message(b"t", bytes(2)), Message(b"n")]

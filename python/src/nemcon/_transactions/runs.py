@@ -1,0 +1,164 @@
+"""Runs work until nemcon has decided its transaction. nemcon also says whether the work runs again."""
+
+import json
+import os
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, cast
+
+from .._core.admission import Admission
+from .._core.api import Api
+from .._core.client import Transaction
+from .._core.context import client_attempt
+from .._core.exchange import Exchange, current_exchange
+from .._core.lazy import finished
+from .._core.run import Run, Target, rolled_back_with
+from .._core.values import check_stored
+from .._errors import NemconError, OutcomeUnknown, TransactionAborted, name_transaction
+
+# The attempts of the functions that are written for nemcon, and so can always be repeated.
+UNTIL_TIMEOUT = 2**31
+MOST_TICKETS_AHEAD = 16
+MOST_ROUTES = 1_000
+
+# For each route, the calls of its latest transaction. Their tickets come with the next begin.
+_expected: dict[str, list[Target]] = {}
+
+
+class FailedResponse(Exception):
+    """The work has returned a response that rolls it back."""
+
+    def __init__(self, response: Any, status: int) -> None:
+        self.response, self.status = response, status
+
+
+@dataclass(frozen=True)
+class Begin:
+    attempts: int
+    # That of the work's own database, for which the begin brings a ticket.
+    participant: str = ""
+    key: str | None = None
+    key_at: str | None = None
+    fingerprint: str | None = None
+    shared: Sequence[str] = ()
+
+    def fields(self) -> dict[str, object]:
+        key, key_at = self.key, self.key_at or self.participant or os.environ.get("NEMCON_PARTICIPANT")
+        if type(self.attempts) is not int or self.attempts < 1:
+            raise _invalid("attempts is a whole number of at least 1.")
+        if not isinstance(self.shared, (list, tuple)):
+            raise _invalid('shared is a list of participants, such as ["stock"].')
+        if self.fingerprint is not None and (key is None or not isinstance(self.fingerprint, str)):
+            raise _invalid("A fingerprint is a str, and needs a key.")
+        fields = {"participant": self.participant, "attempts": self.attempts, "shared": self.shared}
+        if key is None:
+            return fields
+        if not isinstance(key, str):
+            raise _invalid(f"An idempotency key is a str, not {type(key).__name__}. Pass str(key).")
+        if not (key.isascii() and key.isprintable()):
+            raise _invalid("An idempotency key consists of printable ASCII characters.")
+        if re.search(r"(^|[^A-Za-z0-9])(None|undefined)$", key):
+            raise _invalid("The key ends in None or undefined, so its id is missing. Check the id.")
+        if not key_at:
+            raise _invalid("Without NEMCON_PARTICIPANT, key_at must name the participant that holds the key.")
+        return {**fields, "key": key, "keyAt": key_at, "fingerprint": self.fingerprint or ""}
+
+
+def _invalid(detail: str) -> NemconError:
+    return NemconError("INVALID_REQUEST", detail)
+
+
+def run_transaction[T](
+    api: Api,
+    admission: Admission,
+    work: Callable[[Transaction, str], T],
+    begin: Begin,
+    exchange: Exchange | None = None,
+) -> T:
+    """`work` also gets the ticket for its own database."""
+    fields, exchange = begin.fields(), exchange or current_exchange()
+    # A segment with a digit is taken for an id. A wrong guess only costs time.
+    route = re.sub(r"[^/]*\d[^/]*", "", exchange.request) if begin.participant else ""
+    earlier: Exception | None = None
+    with admission.entered():
+        while True:
+            run, result, error = Run(api, begin.shared), None, None
+            # If the begin fails, the cause may be a service that this work does not call.
+            expected = _expected.pop(route, [])
+            try:
+                ending = run.open(fields, expected, exchange.begin_headers())
+            except NemconError as refusal:
+                raise (earlier if earlier and refusal.reason == "DEADLINE_EXCEEDED" else refusal) from refusal.__cause__
+            if ending["next"] == "work":
+                _expect(route, expected)
+                exchange.transaction = ending["transaction"]
+                with admission.run(ending["transaction"]):
+                    ending, result, error = _run_once(run, ending, work, is_keyed=begin.key is not None)
+                _expect(route, run.targets)
+            exchange.transaction = ending["transaction"] or exchange.transaction
+            if ending["outcome"] == "committed":
+                return cast(T, json.loads(ending["value"]) if ending.get("isRepeat") else result)
+            admission.free_place()
+            earlier = _error_after(ending, error, run)
+            if ending["next"] != "again" or not api.pause(ending["afterMs"] / 1000):
+                raise earlier
+            fields["past"] = ending["past"]
+
+
+def _expect(route: str, targets: list[Target]) -> None:
+    if len(_expected) >= MOST_ROUTES:
+        _expected.clear()
+    if route:
+        _expected[route] = targets[:MOST_TICKETS_AHEAD]
+
+
+def _run_once[T](
+    run: Run, opened: dict[str, Any], work: Callable[[Transaction, str], T], is_keyed: bool
+) -> tuple[dict[str, Any], T | None, Exception | None]:
+    """Returns nemcon's answer to the report, with the work's result or its error."""
+    transaction = Transaction(run.api, opened["transaction"], run=run)
+    transaction._progress.is_keyed = is_keyed
+    result, error, stored = None, None, ""
+    try:
+        with client_attempt(transaction.id):
+            result = finished(work(transaction, opened.get("ticket", "")))
+        transaction._check()
+        run.api.left_s()
+        stored = _stored(result) if is_keyed else ""
+    except BaseException as thrown:
+        error = thrown
+        name_transaction(error, transaction.id)
+    failure, transaction._ending = transaction._ending, NemconError("NOT_ACTIVE", f"{transaction.id} has ended.")
+    told: dict[str, object] = {"threw": "" if error is None else type(error).__name__}
+    if isinstance(error, FailedResponse):
+        told = rolled_back_with(error.status)
+    try:
+        ending = run.end(failure, value=stored, isUnstarted=not transaction._has_worked, **told)
+    except NemconError as unanswered:
+        if error is None:
+            detail = f"The outcome of {transaction.id} has not come: {unanswered}"
+            raise OutcomeUnknown("DEADLINE_EXCEEDED", detail, transaction.id) from unanswered
+        raise error from error.__cause__
+    if error is None or isinstance(error, Exception):
+        return ending, result, error
+    raise error
+
+
+def _stored(result: object) -> str:
+    check_stored(result)
+    text = json.dumps(result, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+    # Half of a surrogate pair becomes an escape of JSON.
+    return text.encode(errors="backslashreplace").decode()
+
+
+def _error_after(ending: dict[str, Any], of_work: Exception | None, run: Run) -> Exception:
+    """The work's own error stands if it has caused the abort, and does not only pass on a failed call."""
+    reason, detail = ending.get("reason", "KEY_EXPIRED"), ending["detail"]
+    if of_work is not None and reason == "NOT_JOINED" and not run.has_failed_call:
+        return of_work
+    if ending["outcome"] != "aborted" or reason == "KEY_IN_PROGRESS":
+        return OutcomeUnknown(reason, detail)
+    error = TransactionAborted(reason, detail, ending["retryable"])
+    error.transaction, error.__cause__ = ending["transaction"], of_work
+    return error
