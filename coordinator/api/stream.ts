@@ -120,9 +120,6 @@ export function serveStream(
         ...block,
         groupProtocols: [...block.groupProtocols],
         packing: PACKING,
-        // The library of 0.24.0 waits for these two.
-        skipsNotes: true,
-        takesTracestate: true,
       },
     });
   };

@@ -165,11 +165,8 @@ export class LocalTransactions implements TransactionService {
       fingerprint = "",
       tickets: invited,
       lookUp,
-      spare,
       ...rest
     } = request;
-    // A client of 0.24.0 then begins its transaction when it needs it.
-    if (spare === true) throw new NemconError("OVERLOADED", "This coordinator begins no transaction in advance.");
     const sender = this.senderOf(caller);
     const home = keyAt === "" && defaultKeyAt !== "" ? { keyAt: defaultKeyAt, isDefaultHome: true } : { keyAt };
     checkKeyHome(key, home.keyAt);

@@ -76,8 +76,6 @@ export interface BeginRequest {
   readonly tickets?: readonly string[];
   /** The participants at which all calls share one database session. */
   readonly shared?: readonly string[];
-  /** A client of 0.24.0 begins it ahead of its use, which is refused. */
-  readonly spare?: boolean;
   /** The client that keeps it open (coordinator/transactions/client-presence.ts); empty: if its client dies, only a timeout aborts it. */
   readonly client: string;
 }

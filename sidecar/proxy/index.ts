@@ -226,15 +226,7 @@ export class ApplicationProxy {
     return answer;
   }
 
-  /** Versions of Node without `shouldUpgradeCallback` send every request with the header Upgrade here. */
   private upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    if (!isWebSocket(request)) {
-      socket.on("error", () => socket.destroy()).resume();
-      socket.end(
-        "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nSend this request without the header Upgrade.\n",
-      );
-      return;
-    }
     this.requests.plain += 1;
     this.tunnels.add(socket.on("close", () => this.tunnels.delete(socket)));
     this.application.tunnel(request, headersForApplication(request, NO_TRANSACTION), socket, head);

@@ -34,7 +34,7 @@ export class IdSupply {
     const { block, next } = first;
     first.next += 1;
     if (first.next === block.count) this.blocks.shift();
-    return { block, sequence: block.first + next * (block.step || 1) };
+    return { block, sequence: block.first + next * block.step };
   }
 
   /** The coordinator refused the request, so the id is still unused. */

@@ -24,7 +24,6 @@ export const ID_STEPS_KEY = "nemcon-id-steps";
 /** The fields of TransactionIds that all ids of a block share. */
 export interface IdForm {
   readonly prefix: string;
-  /** A coordinator of 0.24.0 sends 0. */
   readonly step: number;
   readonly group: string;
   readonly groupProtocols: readonly string[];

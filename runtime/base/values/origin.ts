@@ -2,7 +2,7 @@
 
 /** The header of a response with the id of its transaction. */
 export const TRANSACTION_HEADER = "Nemcon-Transaction";
-/** The headers of a begin over HTTP with the fields of its origin. A server of 0.24.0 would refuse a further field. */
+/** The headers of a begin over HTTP with the fields of its origin. */
 export const ORIGIN_HEADERS = { request: "Nemcon-Request", key: "Nemcon-Request-Key" } as const;
 
 /** Each field is empty if it is not known. */

@@ -1,6 +1,6 @@
 /** Tickets that come with the begin, in virtual time. */
 
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Transaction, TransactOptions } from "../../../node/client/index.ts";
 import { LocalTransactions } from "../../../coordinator/api/transactions.ts";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
@@ -163,17 +163,4 @@ describe("at its deadline a transaction with such tickets", () => {
     });
     expect([outcome.kind, await entries()]).toEqual(["unknown", [1, 1]]);
   });
-});
-
-test("a client of 0.24.0 gets no transaction in advance", async () => {
-  const { cluster, order, open } = await shop();
-  const begin = Reflect.get(LocalTransactions.prototype, "begin");
-  const spy = vi.spyOn(LocalTransactions.prototype, "begin");
-  onTestFinished(() => spy.mockRestore());
-  spy.mockImplementation(function (this: LocalTransactions, caller, request) {
-    return begin.call(this, caller, { ...request, spare: true });
-  });
-  await expect(order({ timeoutMs: 500 })).rejects.toMatchObject({ reason: "OVERLOADED" });
-  await cluster.settled();
-  expect(open()).toEqual([]);
 });

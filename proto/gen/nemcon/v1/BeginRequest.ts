@@ -14,7 +14,6 @@ export interface BeginRequest {
   'client'?: (string);
   'keyAt'?: (string);
   'tickets'?: (string)[];
-  'spare'?: (boolean);
   'defaultKeyAt'?: (string);
   'shared'?: (string)[];
   'lookUp'?: (boolean);
@@ -32,7 +31,6 @@ export interface BeginRequest__Output {
   'client': (string);
   'keyAt': (string);
   'tickets': (string)[];
-  'spare': (boolean);
   'defaultKeyAt': (string);
   'shared': (string)[];
   'lookUp': (boolean);

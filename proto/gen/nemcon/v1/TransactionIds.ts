@@ -10,8 +10,6 @@ export interface TransactionIds {
   'group'?: (string);
   'groupProtocols'?: (string)[];
   'packing'?: (number);
-  'skipsNotes'?: (boolean);
-  'takesTracestate'?: (boolean);
   'step'?: (number);
 }
 
@@ -22,7 +20,5 @@ export interface TransactionIds__Output {
   'group': (string);
   'groupProtocols': (string)[];
   'packing': (number);
-  'skipsNotes': (boolean);
-  'takesTracestate': (boolean);
   'step': (number);
 }

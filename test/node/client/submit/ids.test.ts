@@ -32,7 +32,7 @@ test("an id names the acceptors' group under the protocols that have one", () =>
 
 test("an id that was not begun with is the next one under any protocol, so that none is left unused", () => {
   const supply = new IdSupply();
-  supply.add({ prefix: "c.0001.", first: 35, count: 2, step: 0, ...form });
+  supply.add({ prefix: "c.0001.", first: 35, count: 2, step: 1, ...form });
   const first = supply.take()!;
   expect(textOf(first, "paxos-commit")).toBe("c.0001.0000000z-k3f9x2ab");
   supply.giveBack(first);
