@@ -35,6 +35,8 @@ export interface Transacted {
 export const TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736";
 const NAMES = ["orders", "stock", "billing"] as const;
 type Name = (typeof NAMES)[number];
+/** Such a service has no open route. */
+const ONLY_JOINS = { NEMCON_PARTICIPANT: undefined, NEMCON_PLAIN: undefined };
 const TABLES = [
   "CREATE TABLE item (name varchar(50) PRIMARY KEY)",
   "CREATE TABLE account (n int)",
@@ -129,8 +131,10 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
     startPuppet([...command, server.urlOf(name), port], directory, {
       // The first address stands for a server that is down.
       NEMCON_URL: `http://${closedAt},http://${gatewayAt}`,
+      NEMCON_COORDINATORS: nemconAt,
       NEMCON_PARTICIPANT: name,
       NEMCON_SERVICES: services.join(),
+      ...(name === "billing" && ONLY_JOINS),
       ...variables,
     });
   const puppets = await Promise.all(NAMES.map((name) => start(name, new URL(originOf(name)).port)));

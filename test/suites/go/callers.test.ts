@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { testCallers } from "../../contract/callers.ts";
+import { testDrawnPrograms } from "../../contract/drawn-programs.ts";
 import { byTier } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { buildGo } from "../../support/stacks/go/build.ts";
@@ -14,6 +15,14 @@ for (const kind of (["postgres", "mysql"] as const).slice(0, byTier({ quick: 1, 
     const outcomeOf = async (...steps: string[]) => ({
       ...(await shop().transact(steps)),
       items: await shop().takeItems(),
+    });
+
+    testDrawnPrograms(shop, {
+      call: { ordinary: ["Calls", "a client with Transport"], others: ["Calls without a context", "DefaultClient"] },
+      task: { ordinary: ["none", "goroutines", "errgroup"], others: [] },
+      connection: { ordinary: ["the pool", "a local transaction", "GORM"], others: ["no context", "a second pool"] },
+      result: { ordinary: ["a struct"], others: ["a map of any"] },
+      endings: ["rollback-only"],
     });
 
     test.for([

@@ -22,6 +22,6 @@ export async function buildWithModule(folder: string): Promise<CommandLine> {
 
 export function buildGo(folder: string): Promise<CommandLine> {
   mkdirSync(folder, { recursive: true });
-  cpSync(new URL("steps.go", import.meta.url), join(folder, "steps.go"));
+  for (const file of ["steps.go", "drawn.go"]) cpSync(new URL(file, import.meta.url), join(folder, file));
   return buildWithModule(folder);
 }

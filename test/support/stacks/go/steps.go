@@ -227,5 +227,6 @@ func main() {
 	routes := http.NewServeMux()
 	routes.Handle("/", handlerOn(db))
 	routes.Handle("/transact", transactOn(db, enlisted))
+	routes.Handle("/drawn", drawnOn(driver, address, pool, enlisted, db))
 	panic(http.Serve(listener, nemcon.Middleware(enlisted)(routes)))
 }
