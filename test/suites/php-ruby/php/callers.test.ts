@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import { parseEnv } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { testCallers } from "../../../contract/callers.ts";
+import { testDrawnPrograms } from "../../../contract/drawn-programs.ts";
 import { isFrameworkMissing } from "../../../support/frameworks/launch.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -16,14 +17,15 @@ const STACKS = [
 ] as const;
 const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
 const IN_OWN_FOLDER =
-  'cd "$(mktemp -d -p .)" && mkdir -p routes storage/framework/cache && cp "$0" routes && exec env "$@"';
+  'cd "$(mktemp -d -p .)" && mkdir -p routes storage/framework/cache && cp "$0" "$1" routes && shift && exec env "$@"';
 const saying = (words: string) => expect.stringContaining(words);
 
 for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })))
   describe.skipIf(isFrameworkMissing("laravel") || isNewestMissing || isMissing(kind))(`on ${kind}`, () => {
     const variables = Object.entries(versions).map((pair) => pair.join("="));
     const front = [process.execPath, pathOf("../../../support/frameworks/php-fpm.ts")];
-    const build = async () => ["sh", "-c", IN_OWN_FOLDER, pathOf("callers.php"), ...variables, ...front] as const;
+    const routes = ["callers.php", "drawn.php"].map(pathOf);
+    const build = async () => ["sh", "-c", IN_OWN_FOLDER, ...routes, ...variables, ...front] as const;
     const shop = testCallers(build, kind);
     const outcomeOf = async (steps: string[], options?: object) => ({
       ...(await shop().transact(steps, options)),
@@ -36,6 +38,17 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
       ];
       return `FIRST CALL ${shop().origins.plain}/`;
     };
+
+    testDrawnPrograms(shop, {
+      call: { ordinary: ["Http"], others: ["Guzzle"] },
+      task: { ordinary: ["none", "a promise", "a pool", "fibers"], others: [] },
+      connection: {
+        ordinary: ["the query builder", "a model in a local transaction"],
+        others: ["a second connection"],
+      },
+      result: { ordinary: ["an array"], others: ["a model", "a response"] },
+      endings: ["409", "500", "rollback-only"],
+    });
 
     test("the README's order takes effect once under its key", async () => {
       const page = pageOf("php/README.md#beginning-a-transaction");

@@ -133,7 +133,10 @@ class StepsController < ActionController::API
   end
 end
 
+require_relative "drawn"
+
 Callers.routes.draw do
+  post "/drawn" => "drawn#serve"
   post "/transact" => "steps#transact"
   post "/reserve" => "steps#reserve"
   match "/" => "steps#serve", via: :all

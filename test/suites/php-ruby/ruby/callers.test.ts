@@ -3,6 +3,7 @@
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { testCallers } from "../../../contract/callers.ts";
+import { testDrawnPrograms } from "../../../contract/drawn-programs.ts";
 import { isFrameworkMissing } from "../../../support/frameworks/launch.ts";
 import { byTier } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -31,6 +32,14 @@ for (const [kind, ruby] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 }))
       ];
       return `FIRST CALL ${shop().origins.plain}/`;
     };
+
+    testDrawnPrograms(shop, {
+      call: { ordinary: ["Net::HTTP", "Faraday"], others: ["Excon"] },
+      task: { ordinary: ["none", "fibers", "a future for the call"], others: ["threads", "futures"] },
+      connection: { ordinary: ["SQL", "a model in a local transaction"], others: ["a second database"] },
+      result: { ordinary: ["a hash"], others: ["a model"] },
+      endings: ["ActiveRecord::Rollback", "rollback-only"],
+    });
 
     test("the README's order takes effect once under its key", async () => {
       const take = pageOf("ruby/README.md#beginning-a-transaction");
