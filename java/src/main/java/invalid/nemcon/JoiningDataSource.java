@@ -3,6 +3,7 @@ package invalid.nemcon;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
+import java.util.concurrent.ForkJoinTask;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import javax.sql.DataSource;
@@ -135,6 +136,11 @@ final class JoiningDataSource extends DelegatingDataSource {
           connection, () -> part.isClosed() ? null : part.refuse(ANOTHER_THREAD));
     }
     var scope = Scope.current();
+    if (scope == null && ForkJoinTask.inForkJoinPool() && Part.isAnyOpen()) {
+      // Such a pool has no hook that would tell whose task this is.
+      return ReadingConnections.of(
+          connection, () -> new SQLException(ANOTHER_THREAD, Part.refuseForAll(ANOTHER_THREAD)));
+    }
     var call = scope == null ? null : scope.readOnlyCall();
     return call == null ? connection : call.watch(connection);
   }

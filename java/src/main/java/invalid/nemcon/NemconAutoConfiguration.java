@@ -43,6 +43,11 @@ public final class NemconAutoConfiguration {
   }
 
   @Bean
+  static TaskExecutors nemconTaskExecutors() {
+    return new TaskExecutors();
+  }
+
+  @Bean
   LateWork nemconLateWork() {
     return new LateWork();
   }

@@ -68,6 +68,10 @@ final class Part {
     return new NemconException("INVALID_REQUEST", why);
   }
 
+  static boolean isAnyOpen() {
+    return !OPEN.isEmpty();
+  }
+
   boolean isClosed() {
     return isClosed;
   }

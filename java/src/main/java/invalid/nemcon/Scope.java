@@ -29,7 +29,7 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
           && Reflection.isPresent("org.springframework.web.context.request.RequestContextHolder");
   private static final ThreadLocal<Scope> CURRENT = new ThreadLocal<>();
 
-  /** The part within whose work a thread was started. */
+  /** The part within whose work a thread was started, or has got its task. */
   private static final ThreadLocal<WeakReference<Part>> STARTER = new InheritableThreadLocal<>();
 
   Scope(String context, Part part) {
@@ -63,6 +63,23 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
     var starter = STARTER.get();
     var part = scope != null ? scope.part : starter == null ? null : starter.get();
     return CURRENT.get() == null && part != null && !part.isClosed() ? part : null;
+  }
+
+  /** Returns a task that counts in any thread as if this thread had started that one. */
+  static Runnable handOver(Runnable task) {
+    var starter = STARTER.get();
+    if (starter == null) {
+      return task;
+    }
+    return () -> {
+      var outer = STARTER.get();
+      STARTER.set(starter);
+      try {
+        task.run();
+      } finally {
+        STARTER.set(outer);
+      }
+    };
   }
 
   /** Another thread of a request must not touch its response. */
