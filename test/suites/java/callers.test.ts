@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import type { Transacted } from "../../contract/caller-shop.ts";
 import { testCallers } from "../../contract/callers.ts";
+import { testDrawnPrograms } from "../../contract/drawn-programs.ts";
 import { byTier } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { javaOrms } from "../../support/orms.ts";
@@ -13,14 +14,17 @@ const STACKS = [
   ["boot-3", "mysql"],
   ["boot-4", "postgres"],
 ] as const;
-const source = fileURLToPath(new URL("Callers.java", import.meta.url));
+const sources = ["Callers.java", "Drawn.java"].map((file) => fileURLToPath(new URL(file, import.meta.url)));
 const add = (name: string) => `INSERT INTO item VALUES ('${name}')`;
 
 for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })))
   describe.skipIf(isMissing(kind))(`on ${stack} with ${kind}`, () => {
     const build = async (folder: string) => {
       mkdirSync(folder);
-      return [...(await javaOrms(folder, ["-parameters", "-d", ".", source], true, stack)), "callers.Callers"] as const;
+      return [
+        ...(await javaOrms(folder, ["-parameters", "-d", ".", ...sources], true, stack)),
+        "callers.Callers",
+      ] as const;
     };
     const shop = testCallers(build, kind, {
       overlaps: true,
@@ -48,6 +52,14 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
       await shop().server.sql("orders", "DELETE FROM note WHERE id <> 'first'", "UPDATE note SET text = ''");
       return { ...ended, items, notes };
     }
+
+    testDrawnPrograms(shop, {
+      call: { ordinary: ["RestClient", "Feign", "WebClient"], others: ["HttpClient"] },
+      task: { ordinary: ["none"], others: ["virtual threads", "CompletableFuture", "@Async", "a parallel stream"] },
+      connection: { ordinary: ["JdbcTemplate", "JPA in a local transaction"], others: ["a second data source"] },
+      result: { ordinary: ["a record", "a response"], others: [] },
+      endings: ["500", "rollback-only"],
+    });
 
     test.for(["feign", "rest"])(
       "@Atomic commits an entity with a call by %s to a service's name, once",
