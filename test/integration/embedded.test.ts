@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { inspect } from "node:util";
 import { Server, ServerCredentials, setLogger } from "@grpc/grpc-js";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -77,11 +78,14 @@ test("nodes in this process commit without a socket, and others reach them at it
   });
   expect(transacted.kind).toBe("committed");
   await expect(client.begin({ protocol: "4pc" })).rejects.toMatchObject({ reason: "UNKNOWN_PROTOCOL" });
-  expect(connects).not.toHaveBeenCalled();
+  // A client of an earlier file in this process may still try to reach its own server.
+  const connectsToIt = () => inspect(connects.mock.calls, { depth: 3 }).includes(client.address.split(":")[1]!);
+  expect(connectsToIt()).toBe(false);
 
   const other = connect(client.address);
   onTestFinished(() => other.close());
   expect(await other.submit({ branches: insert(3) })).toMatchObject({ kind: "committed" });
+  expect(connectsToIt()).toBe(true);
   await client.close();
   expect(counts()).toEqual([3, 3]);
 });

@@ -27,9 +27,6 @@ class Progress:
     def next_call(self) -> str:
         """Counts an outgoing call, and returns its header."""
         self.step += 1
-        return self.header()
-
-    def header(self) -> str:
         left_ms = self.left_s * 1000
         left = "" if left_ms > LONGEST_MS else f", left-ms={math.ceil(left_ms)}"
         return f"step={self.step}{left}{', keyed=1' if self.is_keyed else ''}"
