@@ -70,7 +70,8 @@ module Nemcon
       called = @statements.flat_map { called_functions(_1) }.map(&:downcase)
       return false if called.empty? || !connection.adapter_name.match?(/postg|mysql|trilogy/i)
 
-      connection.uncached { connection.select_values(WRITING_FUNCTIONS.fetch(@dialect), "SCHEMA") }.any? { called.include?(_1) }
+      writing = connection.uncached { connection.select_values(WRITING_FUNCTIONS.fetch(@dialect), "SCHEMA") }
+      writing.any? { called.include?(_1) }
     end
 
     # The values that the text gives SQLite's PRAGMA foreign_keys.

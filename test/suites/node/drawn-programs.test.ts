@@ -12,7 +12,7 @@ import { shared } from "../../support/shared.ts";
 async function build(folder: string) {
   const program = join(folder, "drawn.mts");
   mkdirSync(folder);
-  cpSync(new URL("services/drawn.mts", import.meta.url), program);
+  cpSync(join(import.meta.dirname, "services", "drawn.mts"), program);
   return [...(await nodeOrms(folder)), program] as const;
 }
 
