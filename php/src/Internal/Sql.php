@@ -10,7 +10,6 @@ use Nemcon\Laravel\Internal\Sql\Dialect;
 use Nemcon\Laravel\Internal\Sql\Keywords;
 use Nemcon\Laravel\Internal\Sql\Lexer;
 use Nemcon\Laravel\Internal\Sql\Tables;
-use PDO;
 
 /**
  * What a text of SQL does, as far as its words tell. Views, functions and triggers are not looked into.
@@ -36,6 +35,8 @@ class Sql
     /** @var list<list<string>> the tokens of each statement that has any */
     protected array $statements;
     private ?Tables $tables = null;
+    /** The query for the functions passes the same checks. */
+    private static bool $isAsking = false;
 
     /** @param list<string> $modes MySQL's sql_mode */
     public function __construct(string $text, Dialect $dialect, array $modes = [])
@@ -154,8 +155,15 @@ class Sql
             default => null,
         };
         $called = array_map(strtolower(...), array_merge(...array_map(self::calledFunctions(...), $this->statements)));
-        return $query && $called
-            && array_intersect($called, $db->getReadPdo()->query($query)->fetchAll(PDO::FETCH_COLUMN));
+        if (!$query || !$called || self::$isAsking) {
+            return false;
+        }
+        self::$isAsking = true;
+        try {
+            return (bool) array_intersect($called, array_map(fn ($row) => current((array) $row), $db->select($query)));
+        } finally {
+            self::$isAsking = false;
+        }
     }
 
     /** Lets a subclass keep the places of tokens, which would take much memory in a bulk insert. */

@@ -68,9 +68,6 @@ record Scope(String context, Part part, ReadOnlyCall readOnlyCall, Origin origin
   /** Returns a task that counts in any thread as if this thread had started that one. */
   static Runnable handOver(Runnable task) {
     var starter = STARTER.get();
-    if (starter == null) {
-      return task;
-    }
     return () -> {
       var outer = STARTER.get();
       STARTER.set(starter);
