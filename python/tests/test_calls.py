@@ -32,6 +32,8 @@ from tornado.httpclient import HTTPClient
 import nemcon
 from nemcon._calls.option import name_services
 from nemcon._calls.services import named_services
+from nemcon._core.api import Api
+from nemcon._core.exchange import Exchange
 from nemcon.sqlalchemy import enlist
 
 Get = Callable[..., int]
@@ -426,6 +428,44 @@ def test_a_probe_that_fails_leaves_a_blocking_pool_as_it_was(gateway: Gateway) -
             gateway.service.atomic(post)
         assert abort_of(gateway, post).retryable
         assert (gateway.service.atomic(post), sold()) == (200, ["a"])
+
+
+def test_each_named_path_needs_its_own_proof(gateway: Gateway, monkeypatch: Any) -> None:
+    name_services({f"{gateway.url}/second": "stock"})
+    gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/a"))
+    assert sold() == ["a"]
+    monkeypatch.setattr(gateway, "drops_tickets", True)
+    assert "to a probe" in abort_of(gateway, lambda: by_requests(f"{gateway.url}/second/b")).detail
+
+
+def test_a_route_takes_its_tickets_ahead_after_two_like_runs(gateway: Gateway, monkeypatch: Any) -> None:
+    send = Api.send
+    paths: list[str] = []
+
+    def watched(api: Api, path: str, *rest: Any) -> Any:
+        paths.append(path)
+        return send(api, path, *rest)
+
+    monkeypatch.setattr(Api, "send", watched)
+
+    def order(number: int, calls: str) -> tuple[int, list[str]]:
+        paths.clear()
+        with Exchange(f"POST /orders/{number}").serving():
+            gateway.service.atomic(lambda: [by_requests(f"{gateway.stock}/{id}") for id in calls])
+        return paths.count("/v1/runs/ticket"), sold()
+
+    orders = [order(number, calls) for number, calls in enumerate(["a", "a", "a", "", "a"])]
+    assert orders == [(1, ["a"]), (1, ["a"]), (0, ["a"]), (0, []), (1, ["a"])]
+
+
+def test_a_client_may_repeat_a_failed_call_more_often_than_there_are_tickets(gateway: Gateway) -> None:
+    def work() -> None:
+        for _ in range(70):
+            with suppress(nemcon.NemconError):
+                by_requests(f"{gateway.stock}/a")
+
+    gateway.statuses, sent = [500], len(gateway.headers)
+    assert ("answered 500" in abort_of(gateway, work).detail, len(gateway.headers) - sent) == (True, 1)
 
 
 def test_an_explicit_fetch_probes_too(gateway: Gateway, monkeypatch: Any) -> None:

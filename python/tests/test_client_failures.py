@@ -3,6 +3,7 @@
 import json
 import socket
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import datetime, timedelta, timezone
 from os import environ
@@ -47,6 +48,7 @@ def failing(ending: str, *failures: Any) -> str:
         ("stock", [OVERLOADED], 2, ["a", "b"]),
         ("stock", [UNKNOWN], 2, ["a", "b"]),
         ("stock", [INTERNAL], "INTERNAL", []),
+        ("end", [REFUSED], "INVALID_REQUEST", []),
         ("end", [OVERLOADED], 1, ["a", "b"]),
     ],
 )
@@ -98,6 +100,27 @@ def test_each_request_goes_to_the_next_address_if_one_is_down() -> None:
 
     transact(lambda tx: tx.on("stock").invite(callee), url=urls())
     assert sold() == ["a"]
+
+
+def test_threads_find_the_coordinator_of_their_ticket_whichever_the_others_prefer() -> None:
+    urls = f"{failing('', *[{'reason': 'NOT_MINE'}] * 100)},{environ['NEMCON_URL']}"
+
+    def callee(ticket: str) -> None:
+        with join(ticket, url=urls) as stock:
+            stock.sql(sell(ticket))
+
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(lambda _: transact(lambda tx: tx.on("stock").invite(callee)), range(12)))
+    assert len(sold()) == 12
+
+
+def test_an_interrupt_does_not_wait_for_a_coordinator_that_is_down(monkeypatch: pytest.MonkeyPatch) -> None:
+    def work(_: Transaction) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("nemcon._core.run.ABORT_S", 0.05)
+    with pytest.raises(KeyboardInterrupt):
+        transact(work, url=failing("end", *[OVERLOADED] * 100_000), timeout_s=3600)
 
 
 def test_named_parameters_and_expected_rows() -> None:

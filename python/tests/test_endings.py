@@ -113,7 +113,7 @@ def test_a_get_without_its_ticket_reports_a_refused_write_that_it_has_caught(sta
     assert [get(lambda: stack.auto("SELECT 1")), get(write), sold()] == [(200, False), (500, True), []]
 
 
-@pytest.mark.parametrize("framework", ["flask", "fastapi"])
+@pytest.mark.parametrize("framework", ["flask", "a stream of flask", "fastapi"])
 def test_a_route_outside_the_middleware_does_not_write_with_a_ticket(sync_api: Alchemy, framework: str) -> None:
     def outer() -> str:
         with nemcon.outside():
@@ -124,10 +124,10 @@ def test_a_route_outside_the_middleware_does_not_write_with_a_ticket(sync_api: A
             return str(refusal)
         return "written"
 
-    app: Any = flask.Flask(__name__) if framework == "flask" else fastapi.FastAPI()
+    app: Any = fastapi.FastAPI() if framework == "fastapi" else flask.Flask(__name__)
     sync_api.service.wsgi(flask.Flask("the one that joins"))
-    app.post("/outer")(outer)
-    url = (serve_wsgi if framework == "flask" else serve_asgi)(app)
+    app.post("/outer")((lambda: (outer() for _ in "1")) if "stream" in framework else outer)
+    url = (serve_asgi if framework == "fastapi" else serve_wsgi)(app)
 
     def post(headers: dict[str, str]) -> tuple[str, list[str]]:
         with urlopen(Request(f"{url}/outer", method="POST", headers=headers)) as response:
@@ -148,6 +148,9 @@ def test_a_function_that_may_write_is_refused_through_another_engine(sync_api: A
     select(f"CREATE OR REPLACE FUNCTION sell_one() RETURNS void LANGUAGE sql AS $$ {sell('a')} $$")
     sync_api.aborts(lambda: select("SELECT sell_one()"), "another engine")
     assert sync_api.order(lambda: select("SELECT random()"))[0] == 200
+    with pytest.raises(nemcon.NemconError, match="would commit by itself"):
+        nemcon.transact(lambda _: sync_api.auto("SELECT sell_one()"))
+    assert sold() == []
 
 
 def test_join_raises_after_set_rollback_only(sync_api: Alchemy) -> None:

@@ -30,6 +30,8 @@ class NamedService(NamedTuple):
     participant: str
     # It is False for a service that is trusted to join.
     is_probed: bool
+    # The path of its address, without the last slash. Each address needs its own proof.
+    prefix: str = ""
 
 
 class Answer(NamedTuple):
@@ -57,8 +59,9 @@ class Call:
         self._service = service
         self._name = f"{method} {called}".strip()
         self._may_write = may_write(method)
-        self._target = {"participant": service.participant, "address": url_of(*called[:3], "")}
-        self._description = (method or "POST", called.path[:-1], ", ".join(map(str, sorted(accepted))))
+        self._target = {"participant": service.participant, "address": url_of(*called[:3], service.prefix)}
+        path = called.path[len(service.prefix) : -1]
+        self._description = (method or "POST", path, ", ".join(map(str, sorted(accepted))))
         # These stay empty for a call that begins after its request has ended.
         self._run: Run | None = None
         self._ticket: dict[str, Any] = {}
@@ -129,7 +132,8 @@ class Call:
         if self._run is not None:
             has_lost_probe = self._is_probing and "probe" not in self._report
             self._report["isUnreached"] = has_lost_probe or is_unavailable(error, "")
-            self._run.setbacks.append(self._report)
+            if not self._ticket.get("isFutile"):
+                self._run.setbacks.append(self._report)
         else:
             # A ticket may have been given.
             lost = NemconError("NOT_ACTIVE", f"{self._name} was interrupted.")
@@ -168,7 +172,7 @@ class Call:
             return [*(each for each in kept if each[0].lower() not in MARKS), ("nemcon-context", "none")]
         if self._is_probing:
             return [*kept, (names[0], PROBE_TICKET)]
-        return [*kept, *zip(names, (self._ticket["ticket"], self._ticket["call"]), strict=True)]
+        return [*kept, *zip(names, (self._ticket["ticket"], self._scope.progress.next_call()), strict=True)]
 
     def timeout(self, given: Any) -> Any:
         """Shortens a client's timeout to the transaction's deadline. Anything but a number stands for no timeout."""

@@ -33,7 +33,7 @@ def name_services(services: Services | None) -> None:
         named[listed_address(address)] = _named_service(participant)
     # Without any address the usual clients still mark their writes, which an enlisted service then refuses.
     _watch_clients(CLIENTS if named else ("urllib", "httpx"))
-    named_services.update(named)
+    named_services.update({address: each._replace(prefix=address.path[:-1]) for address, each in named.items()})
 
 
 def _listed(variable: str) -> list[str]:

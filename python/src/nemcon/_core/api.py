@@ -78,7 +78,7 @@ class Api:
 
     @property
     def address(self) -> str:
-        return self._addresses[_preferred.get(self.url, 0)]
+        return self._in_turn()[0]
 
     def left_s(self) -> float:
         left_s = self.deadline - time.monotonic()
@@ -104,27 +104,27 @@ class Api:
 
     def send(self, path: str, text: str | None, headers: Mapping[str, str]) -> dict[str, Any]:
         """At most one server carries the request out. An abort is raised."""
-        for _ in self._addresses[1:]:
+        *firsts, last = self._in_turn()
+        for address in firsts:
             with suppress(_Unreached):
-                status, answer = self._exchange(path, text, headers)
+                status, answer = self._exchange(address, path, text, headers)
                 if answer.get("reason") != "NOT_MINE":
                     return _unless_aborted(status, answer)
-                self._pass_over(self.address)
-        return _unless_aborted(*self._exchange(path, text, headers))
+        return _unless_aborted(*self._exchange(last, path, text, headers))
 
     def ask(self, path: str, body: Mapping[str, object], headers: Mapping[str, str]) -> dict[str, Any]:
         """Repeats a request of a run at the next address, for as long as that may help."""
         told = None
         silence_s = SILENCE_S if len(self._addresses) > 1 else math.inf
         while True:
-            for _ in self._addresses:
+            for address in self._in_turn():
                 try:
                     text = json.dumps({"leftMs": self.left_ms(), **body})
-                    status, answer = self._exchange(path, text, headers, silence_s)
+                    status, answer = self._exchange(address, path, text, headers, silence_s)
                     if status < 300:
                         return answer
                     if answer.get("retryable"):
-                        self._pass_over(self.address)
+                        self._pass_over(address)
                     raise _problem_in(answer)
                 except NemconError as error:
                     # The end of the time says less than the failure before it.
@@ -136,13 +136,16 @@ class Api:
             if told is not None and not self.pause(random.uniform(0.5, 1) * ROUND_PAUSE_S):
                 raise told
 
+    def _in_turn(self) -> list[str]:
+        first = _preferred.get(self.url, 0)
+        return self._addresses[first:] + self._addresses[:first]
+
     def _pass_over(self, address: str) -> None:
         _preferred[self.url] = (self._addresses.index(address) + 1) % len(self._addresses)
 
     def _exchange(
-        self, path: str, text: str | None, headers: Mapping[str, str], silence_s: float = math.inf
+        self, address: str, path: str, text: str | None, headers: Mapping[str, str], silence_s: float = math.inf
     ) -> tuple[int, dict[str, Any]]:
-        address = self.address
         own = {"Content-Type": "application/json", **headers, **token_headers(address)}
         timeout_s = min(silence_s, self.left_s())
         kept = _Kept.take(address)

@@ -128,7 +128,7 @@ ticket_arrival: ContextVar[threading.Event | None] = ContextVar("nemcon_arrival"
 
 @contextmanager
 def arriving(has_ticket: bool) -> Iterator[None]:
-    """The event says that the request has ended."""
+    """The event says that the request has joined, or has ended."""
     ended = threading.Event() if has_ticket else None
     token = ticket_arrival.set(ended)
     try:
@@ -137,6 +137,12 @@ def arriving(has_ticket: bool) -> Iterator[None]:
         ticket_arrival.reset(token)
         if ended is not None:
             ended.set()
+
+
+def note_join() -> None:
+    """What follows the part, such as the framework's handler of errors, may write again."""
+    if (ended := ticket_arrival.get()) is not None:
+        ended.set()
 
 
 def precedes_join() -> bool:

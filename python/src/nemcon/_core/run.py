@@ -56,8 +56,10 @@ class Run:
             call = {**target, "method": method, "path": path}
             ticket = self._ask_for_ticket(call) if at is None or self.setbacks else self._spare.pop(at)[1]
             report = {**call, "accept": accept, "ticket": ticket["ticket"]}
-            self.targets.append(target)
-            self.calls.append(report)
+            # A client may repeat a futile call more often than a report has room for.
+            if not (ticket.get("isFutile") and any(report.items() <= each.items() for each in self.calls)):
+                self.targets.append(target)
+                self.calls.append(report)
         self.note_ticket(target["participant"], ticket["ticket"])
         return ticket, report
 
@@ -71,8 +73,8 @@ class Run:
         request["setbacks"] = _tries_of(self.setbacks)
         return self.api.send("/v1/runs/ticket", json.dumps(request), {})
 
-    def end(self, failure: NemconError | None, **ending: object) -> dict[str, Any]:
-        """Reports the run, with the failure of the package's own part."""
+    def end(self, failure: NemconError | None, is_patient: bool, **ending: object) -> dict[str, Any]:
+        """Reports the run, with the failure of its own part. Only a commit or a rerun is worth a long wait."""
         left_s = max(0.0, self.api.deadline - time.monotonic())
         report = {
             "run": self._state,
@@ -82,7 +84,7 @@ class Run:
             "failure": "" if failure is None else _text_of(failure),
             **ending,
         }
-        return Api(self.api.url, left_s + ABORT_S).ask("/v1/runs/end", report, {})
+        return Api(self.api.url, ABORT_S + (left_s if is_patient else 0)).ask("/v1/runs/end", report, {})
 
 
 def rolled_back_with(status: int) -> dict[str, object]:

@@ -5,10 +5,11 @@ since the probe of another route proves the whole address.
 
 import functools
 import sys
+from collections.abc import Iterator
 from importlib import import_module
 from typing import Any
 
-from .._core.context import arriving
+from .._core.context import arriving, precedes_join
 
 
 def guard_loaded_frameworks() -> None:
@@ -22,13 +23,27 @@ def guard_loaded_frameworks() -> None:
 def _guard_flask() -> None:
     flask = sys.modules["flask"].Flask
     call = flask.__call__
+    closing_iterator = import_module("werkzeug.wsgi").ClosingIterator
 
     @functools.wraps(call)
     def guarded(app: Any, environ: dict[str, Any], start_response: Any) -> Any:
-        with arriving(has_ticket="HTTP_NEMCON_TICKET" in environ):
-            return call(app, environ, start_response)
+        has_ticket = "HTTP_NEMCON_TICKET" in environ
+        with arriving(has_ticket):
+            body = call(app, environ, start_response)
+            if not precedes_join():
+                return body
+        return closing_iterator(_guarded_chunks(iter(body)), getattr(body, "close", None))
 
     flask.__call__ = guarded
+
+
+def _guarded_chunks(chunks: Iterator[bytes]) -> Iterator[bytes]:
+    while True:
+        with arriving(has_ticket=True):
+            chunk = next(chunks, None)
+        if chunk is None:
+            return
+        yield chunk
 
 
 @functools.cache

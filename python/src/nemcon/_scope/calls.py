@@ -35,7 +35,7 @@ class ScopeCalls:
                 left_s = TIMEOUT_S if math.isinf(progress.deadline) else progress.left_s
                 with join.shared_join(None, left_s) as own:
                     run = Run(Api(own.transaction._api.url, left_s))
-                    joins = {"ticket": join.ticket, "call": progress.header(), "isHeld": True}
+                    joins = {"ticket": join.ticket, "isHeld": True}
                     run.open({"participant": own.participant, "joins": joins}, [first], {})
                 self.run = run
             return self.run

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 
 from .._core.client import Branch
-from .._core.context import JoinedRequest, Outcome, place, within, without_context
+from .._core.context import JoinedRequest, Outcome, note_join, place, within, without_context
 from .._core.lazy import finished
 from .._core.response import has_graphql_errors, response_of
 from .._core.run import Run, rolled_back_with
@@ -53,6 +53,8 @@ class Scope(JoinedRequest):
         """
         `caller` is None for a call of `join`. `own` is the service's branch, if the service has begun the transaction.
         """
+        if caller is not None:
+            note_join()
         self.source = source
         self.effects = Effects(is_own_transaction=own is not None)
         self.join = Join(self.effects, source.options.url, own)
@@ -300,7 +302,7 @@ class Scope(JoinedRequest):
     def _report_calls(self, **ending: object) -> None:
         """Raises why the transaction has aborted, unless the handler's own response or error tells that."""
         assert self._joined_run is not None
-        answer = self._joined_run.end(self.failure, **ending)
+        answer = self._joined_run.end(self.failure, is_patient=not ending, **ending)
         if answer["outcome"] != "open" and not (answer["isOwn"] and answer["reason"] == "NOT_ACTIVE"):
             raise NemconError(answer["reason"], answer["detail"])
 

@@ -43,9 +43,7 @@ def check_unjoined(source: Source | None, query: Any, connection: Any, vendor: s
         if isinstance(here, ReadOnlyCall) and _may_write(_facts_of(query, connection, vendor), vendor, cursors):
             raise here.refuse_write()
         if source is not None:
-            if precedes_join() and _may_write(_facts_of(query, connection, vendor), vendor, cursors):
-                raise NemconError("INVALID_REQUEST", BEFORE_MIDDLEWARE)
-            _check_without_scope(source, query, connection)
+            _check_without_scope(source, query, connection, cursors)
     elif scope.source is source:
         refuse_foreign_connection(scope)
     else:
@@ -65,7 +63,12 @@ def refuse_foreign_connection(scope: Scope) -> None:
     _only_after_commit(scope, FOREIGN_CONNECTION)
 
 
-def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
+def _check_without_scope(source: Source, query: Any, connection: Any, cursors: Any) -> None:
+    def may_write() -> bool:
+        return _may_write(_facts_of(query, connection, source.vendor), source.vendor, cursors)
+
+    if precedes_join() and may_write():
+        raise NemconError("INVALID_REQUEST", BEFORE_MIDDLEWARE)
     here = place.get()
     around = request_around.get()
     if isinstance(around, Scope) and around.is_open and around.source is source and source.is_sqlite:
@@ -74,9 +77,9 @@ def _check_without_scope(source: Source, query: Any, connection: Any) -> None:
             raise around.refuse(OUTSIDE_ON_SQLITE)
     while isinstance(here, ClientAttempt) and here.is_over:
         here = here.outer
-    if isinstance(here, ClientAttempt) and _facts_of(query, connection, source.vendor).writes:
+    if isinstance(here, ClientAttempt) and may_write():
         raise NemconError("INVALID_REQUEST", CLIENT_TRANSACT)
-    if here is None and source.options.strict and _facts_of(query, connection, source.vendor).writes:
+    if here is None and source.options.strict and may_write():
         raise NemconError("INVALID_REQUEST", "strict: this write is in no request. Use nemcon.bind or outside.")
 
 

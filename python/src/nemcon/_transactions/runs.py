@@ -19,11 +19,11 @@ from .._errors import NemconError, OutcomeUnknown, TransactionAborted, name_tran
 
 # The attempts of the functions that are written for nemcon, and so can always be repeated.
 UNTIL_TIMEOUT = 2**31
-MOST_TICKETS_AHEAD = 16
+MOST_TICKETS_AHEAD = 4
 MOST_ROUTES = 1_000
 
-# For each route, the calls of its latest transaction. Their tickets come with the next begin.
-_expected: dict[str, list[Target]] = {}
+# For each route, the first calls of its latest two runs. If those agree, their tickets come with the next begin.
+_latest: dict[str, tuple[list[Target], list[Target]]] = {}
 
 
 class FailedResponse(Exception):
@@ -51,7 +51,7 @@ class Begin:
             raise _invalid('shared is a list of participants, such as ["stock"].')
         if self.fingerprint is not None and (key is None or not isinstance(self.fingerprint, str)):
             raise _invalid("A fingerprint is a str, and needs a key.")
-        fields = {"participant": self.participant, "attempts": self.attempts, "shared": self.shared}
+        fields = {"participant": self.participant, "attempts": min(self.attempts, UNTIL_TIMEOUT), "shared": self.shared}
         if key is None:
             return fields
         if not isinstance(key, str):
@@ -78,24 +78,24 @@ def run_transaction[T](
 ) -> T:
     """`work` also gets the ticket for its own database."""
     fields, exchange = begin.fields(), exchange or current_exchange()
-    # A segment with a digit is taken for an id. A wrong guess only costs time.
+    # A segment with a digit is taken for an id.
     route = re.sub(r"[^/]*\d[^/]*", "", exchange.request) if begin.participant else ""
     earlier: Exception | None = None
     with admission.entered():
         while True:
             run, result, error = Run(api, begin.shared), None, None
             # If the begin fails, the cause may be a service that this work does not call.
-            expected = _expected.pop(route, [])
+            before, last = _latest.pop(route, ([], []))
             try:
-                ending = run.open(fields, expected, exchange.begin_headers())
+                ending = run.open(fields, last if last == before else [], exchange.begin_headers())
             except NemconError as refusal:
                 raise (earlier if earlier and refusal.reason == "DEADLINE_EXCEEDED" else refusal) from refusal.__cause__
             if ending["next"] == "work":
-                _expect(route, expected)
+                _note_calls(route, before, last)
                 exchange.transaction = ending["transaction"]
                 with admission.run(ending["transaction"]):
-                    ending, result, error = _run_once(run, ending, work, is_keyed=begin.key is not None)
-                _expect(route, run.targets)
+                    ending, result, error = _run_once(run, ending, work, begin)
+                _note_calls(route, last, run.targets)
             exchange.transaction = ending["transaction"] or exchange.transaction
             if ending["outcome"] == "committed":
                 return cast(T, json.loads(ending["value"]) if ending.get("isRepeat") else result)
@@ -106,19 +106,19 @@ def run_transaction[T](
             fields["past"] = ending["past"]
 
 
-def _expect(route: str, targets: list[Target]) -> None:
-    if len(_expected) >= MOST_ROUTES:
-        _expected.clear()
+def _note_calls(route: str, before: list[Target], last: list[Target]) -> None:
+    if len(_latest) >= MOST_ROUTES:
+        _latest.clear()
     if route:
-        _expected[route] = targets[:MOST_TICKETS_AHEAD]
+        _latest[route] = (before, last[:MOST_TICKETS_AHEAD])
 
 
 def _run_once[T](
-    run: Run, opened: dict[str, Any], work: Callable[[Transaction, str], T], is_keyed: bool
+    run: Run, opened: dict[str, Any], work: Callable[[Transaction, str], T], begin: Begin
 ) -> tuple[dict[str, Any], T | None, Exception | None]:
     """Returns nemcon's answer to the report, with the work's result or its error."""
     transaction = Transaction(run.api, opened["transaction"], run=run)
-    transaction._progress.is_keyed = is_keyed
+    is_keyed = transaction._progress.is_keyed = begin.key is not None
     result, error, stored = None, None, ""
     try:
         with client_attempt(transaction.id):
@@ -133,13 +133,18 @@ def _run_once[T](
     told: dict[str, object] = {"threw": "" if error is None else type(error).__name__}
     if isinstance(error, FailedResponse):
         told = rolled_back_with(error.status)
+    is_patient = error is None or (isinstance(error, Exception) and begin.attempts > 1)
     try:
-        ending = run.end(failure, value=stored, isUnstarted=not transaction._has_worked, **told)
+        ending = run.end(failure, is_patient, value=stored, isUnstarted=not transaction._has_worked, **told)
     except NemconError as unanswered:
-        if error is None:
-            detail = f"The outcome of {transaction.id} has not come: {unanswered}"
-            raise OutcomeUnknown("DEADLINE_EXCEEDED", detail, transaction.id) from unanswered
-        raise error from error.__cause__
+        # After a refusal of the report, the parts would keep their locks until the timeout.
+        aborted = None if unanswered.retryable else transaction._report(f"{transaction.id}/abort", {})
+        if error is not None:
+            raise error from error.__cause__
+        if isinstance(aborted, TransactionAborted):
+            raise TransactionAborted(unanswered.reason, unanswered.detail) from unanswered
+        detail = f"The outcome of {transaction.id} has not come: {unanswered}"
+        raise OutcomeUnknown("DEADLINE_EXCEEDED", detail, transaction.id) from unanswered
     if error is None or isinstance(error, Exception):
         return ending, result, error
     raise error
