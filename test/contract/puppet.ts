@@ -1,5 +1,5 @@
 /**
- * A puppet is a service whose handler runs the statements that the test sends it. On `POST /PORT` the handler connects
+ * A puppet is a service whose handler runs the statements that the test sends it. On a request to `/PORT` the handler connects
  * to that port. It answers each line `a SQL` with a line of JSON, and responds to the request after `end STATUS`.
  */
 

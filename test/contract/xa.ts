@@ -1,11 +1,11 @@
 /** Runs the contract against a service that joins on MySQL by XA. */
 
-import { describe } from "vitest";
+import { describe, expect, test } from "vitest";
 import { inSoak } from "../support/counts.ts";
 import { isMissing } from "../support/database-servers.ts";
 import { firstCases, rules, type ContractCase, type Implementation } from "./cases.ts";
 import { describeFailedXaEndings } from "./failed-endings.ts";
-import type { Puppet } from "./puppet.ts";
+import { callPuppet, type Puppet } from "./puppet.ts";
 import { testRaces } from "./races.ts";
 import { describeContract, sharedStages, type StartPuppet } from "./suite.ts";
 
@@ -46,6 +46,15 @@ export function describeXa(
       );
       describeContract(stage, ["xa", stack], rulesAt(level));
       describeFailedXaEndings(stage);
+      test("a GET without its ticket calls the server's functions, and no stored one", async () => {
+        const get = (url: string) => fetch(url, { headers: { "Nemcon-Context": "0".repeat(32) } });
+        const failureOf = async (sql: string) => {
+          const response = await callPuppet(stage().puppet, get, (run) => run(`a ${sql}`).then(() => 200));
+          return `${response.status} ${response.headers.get("Nemcon-Failure")}`;
+        };
+        expect(await failureOf("SELECT date_format(now(), 'Y')")).toBe("200 null");
+        expect(await failureOf("SELECT Bookings()")).toMatch(/^500 INVALID_REQUEST .*no ticket/);
+      });
       testRaces(stage, ["xa", stack], level === "repeatable read");
     });
   });

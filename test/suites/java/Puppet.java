@@ -77,7 +77,7 @@ public class Puppet {
     }
   }
 
-  @PostMapping("/{port}")
+  @RequestMapping("/{port}")
   void obey(@PathVariable("port") int port, HttpServletResponse response)
       throws IOException, SQLException {
     var connections = new HashMap<String, Session>();

@@ -326,7 +326,7 @@ Route::middleware($web)->group(function () {
     Route::post('/orders/shop/blocking', $order)->block(600, 600);
 });
 Route::get('/health', fn () => "Laravel {$app->version()}, PHP " . PHP_VERSION);
-Route::post('/{port}', function (string $port) {
+Route::any('/{port}', function (string $port) {
     $harness = stream_socket_client("tcp://127.0.0.1:$port");
     stream_set_timeout($harness, 600);
     $steps = new Steps();

@@ -408,7 +408,7 @@ end
 
 Shop.routes.draw do
   get "/health" => proc { [200, {}, ["Rails #{Rails.version}, Ruby #{RUBY_VERSION}"]] }
-  post "/:port" => "steps#puppet", constraints: { port: /\d+/ }
+  match "/:port" => "steps#puppet", via: :all, constraints: { port: /\d+/ }
   get "/shop" => "shop#show"
   get "/shop/add" => "shop#add"
   post "/orders/shop" => "shop#order"

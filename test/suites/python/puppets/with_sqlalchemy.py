@@ -54,5 +54,5 @@ class Connection:
 
 
 app = flask.Flask(__name__)
-app.post("/<int:port>")(lambda port: ("", obey(port, Connection)))
+app.route("/<int:port>", methods=["GET", "POST"])(lambda port: ("", obey(port, Connection)))
 serve(enlist(engine, **OPTIONS).wsgi(app))
