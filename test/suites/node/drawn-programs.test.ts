@@ -1,7 +1,7 @@
 /** `enlist` under programs that combine Node's usual libraries. */
 
 import { cpSync, mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { describe } from "vitest";
 import { openShop } from "../../contract/caller-shop.ts";
 import { testDrawnPrograms } from "../../contract/drawn-programs.ts";
@@ -12,7 +12,7 @@ import { shared } from "../../support/shared.ts";
 async function build(folder: string) {
   const program = join(folder, "drawn.mts");
   mkdirSync(folder);
-  cpSync(join(import.meta.dirname, "services", "drawn.mts"), program);
+  cpSync(new URL(`services/${basename(program)}`, import.meta.url), program);
   return [...(await nodeOrms(folder)), program] as const;
 }
 
