@@ -12,15 +12,8 @@ from typing import Any
 from .._core.context import arriving, precedes_join
 
 
-def guard_loaded_frameworks() -> None:
-    if "flask" in sys.modules:
-        _guard_flask()
-    if "starlette" in sys.modules:
-        _guard_starlette()
-
-
 @functools.cache
-def _guard_flask() -> None:
+def guard_flask() -> None:
     flask = sys.modules["flask"].Flask
     call = flask.__call__
     closing_iterator = import_module("werkzeug.wsgi").ClosingIterator
@@ -47,7 +40,7 @@ def _guarded_chunks(chunks: Iterator[bytes]) -> Iterator[bytes]:
 
 
 @functools.cache
-def _guard_starlette() -> None:
+def guard_starlette() -> None:
     starlette = import_module("starlette.applications").Starlette
     call = starlette.__call__
 

@@ -18,11 +18,10 @@ from .._errors import FAILURE_HEADER, PROBE_TICKET, NemconError, UnknownTicket, 
 from .._gate.progress import progress_in
 from .._scope.caller import Caller
 from .._scope.scope import Scope
-from .before_middleware import guard_loaded_frameworks
+from .frameworks import patch_loaded_frameworks
 from .keyed_middleware import answer_asgi, answer_atomic_asgi, answer_wsgi, asgi_header
 from .keyed_request import Answer, answer_atomically, is_atomic, is_keyed
 from .naming import asgi_exchange, naming_asgi, naming_wsgi, wsgi_exchange
-from .rendered_exceptions import watch_loaded_frameworks
 
 AsgiApp = Callable[[Any, Any, Any], Awaitable[None]]
 WsgiApp = Callable[[dict[str, Any], Any], Iterable[bytes]]
@@ -133,8 +132,7 @@ def join[T](source: Source, ticket: str | None, work: Callable[[], T]) -> T:
 
 def asgi_class(source: Source, enter: Enter) -> Callable[[AsgiApp], AsgiApp]:
     """Tools such as Sentry expect a middleware of Starlette to be a class, and replace its `__call__`."""
-    watch_loaded_frameworks()
-    guard_loaded_frameworks()
+    patch_loaded_frameworks()
 
     class NemconMiddleware:
         def __init__(self, app: AsgiApp) -> None:
@@ -254,8 +252,7 @@ async def _send_asgi(answer: Answer, send: Any) -> None:
 
 
 def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
-    watch_loaded_frameworks()
-    guard_loaded_frameworks()
+    patch_loaded_frameworks()
 
     def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         exchange = wsgi_exchange(environ)

@@ -8,7 +8,6 @@ from importlib import import_module
 from typing import Any
 
 from .._scope.scope import current_scope
-from .naming import name_in_starlettes_error_page
 
 
 def note_exception() -> None:
@@ -27,18 +26,8 @@ def noting(render: Callable[..., Any]) -> Callable[..., Any]:
     return noted
 
 
-def watch_loaded_frameworks() -> None:
-    """The package imports no framework. An application has imported its own before it asks for the middleware."""
-    if "flask" in sys.modules:
-        _watch_flask()
-    # With lazy imports, only the top module of a framework is sure to be loaded.
-    if "starlette" in sys.modules:
-        _watch_starlette()
-        name_in_starlettes_error_page()
-
-
 @functools.cache
-def _watch_flask() -> None:
+def watch_flask() -> None:
     flask = sys.modules["flask"].Flask
     handle = flask.handle_user_exception
     # The router raises this to add a slash to a path, before any handler has run.
@@ -54,7 +43,7 @@ def _watch_flask() -> None:
 
 
 @functools.cache
-def _watch_starlette() -> None:
+def watch_starlette() -> None:
     middleware = import_module("starlette.middleware.exceptions").ExceptionMiddleware
     add = middleware.add_exception_handler
 
