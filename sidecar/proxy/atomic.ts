@@ -22,7 +22,7 @@ import { headerOf } from "./headers.ts";
 import { isFailure, type HeldRequest } from "./held.ts";
 import { KeyedRequests, ownerOf, type OwnedRound, type RoundOutcome, type StoredAtProxy } from "./keys.ts";
 import { proxyDefaults, type ProxyOptions } from "./options.ts";
-import { Run, type CallBudget, type Runs } from "./runs.ts";
+import { Run, type CallBudget, type Deliveries } from "./deliveries.ts";
 import { responseWithout } from "./upstream.ts";
 
 export type ProxyClient = Client & Pick<ConnectedClient, "valueOfKey">;
@@ -31,7 +31,7 @@ export type LoggedFailure = Pick<RequestFailure, "reason" | "detail">;
 export interface RequestPorts {
   readonly participant: string;
   readonly client: ProxyClient;
-  readonly runs: Runs;
+  readonly deliveries: Deliveries;
   /** Logs why a request has not committed. */
   readonly noteFailure: (held: HeldRequest, failure: LoggedFailure, transaction?: string) => void;
 }
@@ -202,9 +202,9 @@ export class AtomicRequests {
 
   /** @returns the value of a keyed transaction */
   private async deliver(run: Run, atomic: AtomicRequest, round: OwnedRound | null): Promise<StoredAtProxy | null> {
-    const { runs } = this.ports;
-    if (round === null) return runs.deliver(run, atomic).then(() => null);
-    return round.valueOf(await round.whileRunning(() => runs.deliver(run, atomic, rollsBackUnderKey)));
+    const { deliveries } = this.ports;
+    if (round === null) return deliveries.deliver(run, atomic).then(() => null);
+    return round.valueOf(await round.whileRunning(() => deliveries.deliver(run, atomic, rollsBackUnderKey)));
   }
 
   /** @param aborted the run whose transaction is known to have aborted */

@@ -26,7 +26,7 @@ import { contextOf, headerOf, headersForCallee } from "./headers.ts";
 import { HeldBodies, send, withFailure, type Answer, type HeldRequest } from "./held.ts";
 import { WITHOUT_TICKET } from "./hops.ts";
 import type { ProxyOptions } from "./options.ts";
-import type { Run, Runs } from "./runs.ts";
+import type { Run, Deliveries } from "./deliveries.ts";
 import { responseWithout, type Upstream } from "./upstream.ts";
 
 const ADVICE = "Copy the header Nemcon-Context from the request, and send Nemcon-Context: none outside of requests.";
@@ -44,15 +44,15 @@ const NOT_SENT = refusal(502, "NOT_ACTIVE", "The call was not sent, since its tr
 export class Calls {
   private readonly participant: string;
   private readonly callee: Upstream;
-  private readonly runs: Runs;
+  private readonly deliveries: Deliveries;
   private readonly bodies: HeldBodies;
   private readonly log: Log;
   private readonly needsProof: boolean;
 
-  constructor(participant: string, callee: Upstream, runs: Runs, options: ProxyOptions, log: Log) {
+  constructor(participant: string, callee: Upstream, deliveries: Deliveries, options: ProxyOptions, log: Log) {
     this.participant = participant;
     this.callee = callee;
-    this.runs = runs;
+    this.deliveries = deliveries;
     this.bodies = new HeldBodies(options);
     this.log = log;
     this.needsProof = !options.unprobed.includes(participant);
@@ -69,7 +69,7 @@ export class Calls {
       if (mayWrite(call.method ?? "")) return send(response, WITHOUT_TICKET);
       return this.pass(call, READ_ONLY, response);
     }
-    const run = this.runs.open.get(context);
+    const run = this.deliveries.open.get(context);
     if (run !== undefined) {
       const answer = this.callWithin(run, call, response);
       run.calls.push(answer);
@@ -78,7 +78,7 @@ export class Calls {
       const whole = await answer;
       return send(response, { ...whole, headers: [...whole.headers, [CALL_HEADER, "joined"]] });
     }
-    const mayPassWithoutTicket = context === NO_TRANSACTION || (await this.runs.hasCommitted(context));
+    const mayPassWithoutTicket = context === NO_TRANSACTION || (await this.deliveries.hasCommitted(context));
     if (mayPassWithoutTicket === null) this.refuseStray(call, response, UNKNOWN_CONTEXT);
     else if (mayPassWithoutTicket) this.pass(call, NO_TRANSACTION, response);
     else send(response, NOT_SENT);
@@ -97,7 +97,7 @@ export class Calls {
   private refuseStray(call: IncomingMessage, response: ServerResponse, refused: WholeResponse): void {
     const why = `The call ${this.nameOf(call)} had no known context.`;
     this.log.error(`${why} It is refused, and all open requests abort. ${ADVICE}`);
-    for (const run of this.runs.open.values()) {
+    for (const run of this.deliveries.open.values()) {
       run.failure ??= new FailedCall(`${ACCIDENT} ${why}`);
       run.hasMetStrayCall = true;
     }

@@ -32,7 +32,7 @@ import { answerJoined, REFUSED } from "./joined.ts";
 import { libraryLog } from "./libraries.ts";
 import type { ProxyOptions } from "./options.ts";
 import { AtomicPaths } from "./atomic-paths.ts";
-import { Runs } from "./runs.ts";
+import { Deliveries } from "./deliveries.ts";
 import { Upstream, type OnUnanswered, type UpstreamOptions } from "./upstream.ts";
 
 export interface ProxyHost {
@@ -95,14 +95,14 @@ export class ApplicationProxy {
     this.watch = new ApplicationWatch(options.application);
     this.atomicPaths = new AtomicPaths(options.atomic, options.exceptions);
     this.bodies = new HeldBodies(options);
-    const runs = new Runs(this.application, participant, client, options);
-    this.ports = { participant, client, runs, noteFailure: (held, ...rest) => this.noteFailure(held.request, ...rest) };
+    const deliveries = new Deliveries(this.application, participant, client, options);
+    this.ports = { participant, client, deliveries, noteFailure: (held, ...rest) => this.noteFailure(held.request, ...rest) };
     this.atomic = new AtomicRequests(options, this.ports);
     this.front = this.serverFor((request, response) => this.serve(request, response));
     this.front.on("upgrade", (request, socket, head) => this.upgrade(request, socket, head));
     this.callees = options.callees.map((callee) => {
       const upstream = new Upstream(callee.origin, upstreamOf(callee.participant));
-      const calls = new Calls(callee.participant, upstream, runs, options, log);
+      const calls = new Calls(callee.participant, upstream, deliveries, options, log);
       return { port: callee.port, calls, server: this.serverFor((call, response) => calls.serve(call, response)) };
     });
   }
@@ -151,7 +151,7 @@ export class ApplicationProxy {
 
   /** @returns false: the proxy has not begun the transaction of a request with this context */
   takePendingWork(work: PendingWork, context: string): boolean {
-    return this.ports.runs.takePendingWork(work, context);
+    return this.ports.deliveries.takePendingWork(work, context);
   }
 
   close(): void {

@@ -23,14 +23,14 @@ import {
 import type { RequestPorts } from "./atomic.ts";
 import { headerOf } from "./headers.ts";
 import { isFailure, wholeOf, withFailure, withHeader, type Answer, type HeldRequest } from "./held.ts";
-import { Run, type CallBudget } from "./runs.ts";
+import { Run, type CallBudget } from "./deliveries.ts";
 import { responseWithout } from "./upstream.ts";
 
 export const REFUSED = wholeOf(BAD_TICKET);
 
 /** Never rejects. A joined request does not queue, since its transaction may hold locks elsewhere. */
 export async function answerJoined(
-  { client, participant, runs, noteFailure }: RequestPorts,
+  { client, participant, deliveries, noteFailure }: RequestPorts,
   held: HeldRequest,
   ticket: string,
   trace: CallBudget["trace"],
@@ -46,7 +46,7 @@ export async function answerJoined(
       );
     const run = new Run(transaction, { step, deadlineMs: performance.now() + leftMs, trace, isKeyed, accepted }, false);
     begun.push(run);
-    return runs.deliver(run, held);
+    return deliveries.deliver(run, held);
   };
   try {
     const answer = await client.join(ticket, work);

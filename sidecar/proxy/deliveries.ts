@@ -1,6 +1,9 @@
 /**
  * A run is one delivery of a request to the application, with a ticket. Its context names it in the application's calls. Only
  * this process knows a context, and takes it only on loopback, so a context that leaks to a third party is worth nothing.
+ *
+ * The proxy runs its transactions by Node's client, and not by `runtime/api/runs/`, which judges calls only after the work.
+ * It sees each call itself, and so frees a transaction's locks at the first failure. Both use `CallLedger` and `afterAbort`.
  */
 
 import { randomUUID } from "node:crypto";
@@ -109,7 +112,7 @@ export class Run {
   }
 }
 
-export class Runs {
+export class Deliveries {
   /** By context: the runs that the application has not answered yet. */
   readonly open = new Map<string, Run>();
   /** The transactions of recent runs, by context and the oldest first. */
