@@ -105,7 +105,7 @@ function lastUsedBy({ node, outcomes }: Giver, incarnation: number): number {
 
 /** What an acceptor knows of a coordinator. */
 export interface Acquaintance {
-  /** The latest that it has met. An acceptor of 0.24.0 tells 0. */
+  /** The latest that it has met. */
   readonly incarnation: number;
   /** Where the coordinator's ids ended at its last report; "": it has sent none. */
   readonly idsEnd: TransactionId;

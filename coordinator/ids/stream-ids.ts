@@ -21,7 +21,7 @@ export class StreamIds {
   /** The blocks that may have unspent ids. */
   private supply: Block[] = [];
   private blocksGiven = 0;
-  /** Half a block: the fewest unspent ids that the client should have, and how many are kept for reuse at any age. */
+  /** Half a block: the fewest unspent ids that the client should have. */
   private reserve = 1;
   /** The sequence numbers that are kept for reuse, oldest first, each with `blocksGiven` at the time of its answer. */
   private readonly reusable = new Map<number, number>();
@@ -71,13 +71,10 @@ export class StreamIds {
     return this.blocks.splice(0);
   }
 
-  /**
-   * A client that has stopped waiting for a submit never sends its id again. Some old ids stay all the same, since
-   * earlier libraries reuse an id only under the same protocol, which may be much later.
-   */
+  /** A client that has stopped waiting for a submit never sends its id again. */
   private finishAbandoned(): void {
     for (const [sequence, blocksGiven] of this.reusable) {
-      if (this.reusable.size <= this.reserve || this.blocksGiven - blocksGiven < REUSE_BLOCKS) return;
+      if (this.blocksGiven - blocksGiven < REUSE_BLOCKS) return;
       this.reusable.delete(sequence);
       this.finish(sequence);
     }

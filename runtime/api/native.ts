@@ -1,5 +1,6 @@
 /** Native statements (runtime/base/values/native.ts) in requests and answers. */
 
+import { assert } from "../../protocols/index.ts";
 import { NemconError } from "../base/errors/index.ts";
 import {
   nativeCommands,
@@ -21,8 +22,8 @@ export function asNative(work: readonly BranchOperation[], command: string, isLa
   );
 }
 
-/** @returns null: a participant of an earlier release has run the statement as an ordinary one */
-export function nativeReplyToJson([result]: readonly OperationResult[]): object | null {
+export function nativeReplyToJson([result]: readonly OperationResult[]): object {
   const reply = result === undefined ? null : nativeReplyIn(result);
-  return reply && { head: reply.head, rows: reply.rows.map((row) => row.map(valueToJson)) };
+  assert(reply !== null, "a native statement has a native reply");
+  return { head: reply.head, rows: reply.rows.map((row) => row.map(valueToJson)) };
 }

@@ -168,7 +168,7 @@ export class Tickets {
     return told?.kind === "done" ? null : told;
   }
 
-  /** The participants that have said that they can wait for a closing part. An earlier release could not read the request. */
+  /** The participants that have said that they can wait for a closing part. */
   awaitingClosing(open: OpenTransaction): ReadonlySet<NodeId> {
     const all = [...(this.byTransaction.get(open)?.values() ?? [])];
     return new Set(all.filter(({ awaitsClosing }) => awaitsClosing).map(({ participant }) => participant));

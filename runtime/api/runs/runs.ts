@@ -87,7 +87,8 @@ export class Runs {
 
   /** A request that has joined in its database asks for tickets under its own. */
   private async join(caller: Caller, request: RunBegin, joins: NonNullable<RunBegin["joins"]>) {
-    const { ticket, call, isHeld = false } = joins;
+    const { ticket, call } = joins;
+    const isHeld = joins.isHeld === true;
     const { step, isKeyed = false } = progressIn(call);
     // Each request for a ticket checks the holder.
     const held = { transaction: checkTicket(ticket), participant: request.participant, leftMs: 0 };

@@ -10,7 +10,7 @@ export const FAILURE_HEADER = "Nemcon-Failure";
 export const ROLLBACK_HEADER = "Nemcon-Rollback";
 /**
  * Begins a failure that another run may not have, but that the request itself may cause each time, as when it kills its
- * worker. Such a transaction runs again only a few times. Earlier coordinators take it for a conflict.
+ * worker. Such a transaction runs again only a few times.
  */
 export const ACCIDENT = "CONFLICT ACCIDENT";
 /** Begins the failure of a part on MySQL whose next run needs the server to lock all reads (docs/internals/packages.md). */

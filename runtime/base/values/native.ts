@@ -4,8 +4,7 @@
  *
  * Version 7 of the packing adds the note of a native statement, which the drivers of the route `branch` send. Its
  * result is one BLOB in a column named `nemcon.reply.1` or `nemcon.error.1`: a JSON head, and rows of tagged values.
- * These are PostgreSQL's texts, MySQL's packets or SQLite's values. An earlier node gives an ordinary result, so each
- * request begins with a native read and stops if it gets one.
+ * These are PostgreSQL's texts, MySQL's packets or SQLite's values.
  *
  * A PostgreSQL participant also takes the commands `prepare`, which describes a statement, and `execute`. Their last
  * value is a JSON text with the parameters' `types`, the result's `formats` and `readOnly`. A BLOB among the other
@@ -22,7 +21,7 @@ export interface PostgresHead {
   /** As node-postgres describes columns. The rows have the server's texts. */
   readonly fields: readonly object[];
   readonly tag: string;
-  /** In the reply to a request for a level: the participant knows `BEGINS_LOCAL`. */
+  /** In the reply to a request for a level: `BEGINS_LOCAL` may follow. */
   readonly takesBegin?: true;
   /** In the reply to a part that joins: the name by which a later part can expect the same (expected-settings.ts). */
   readonly answerId?: string;
@@ -69,7 +68,7 @@ export const LOCAL_TRANSACTION = {
 
 /**
  * In front of a native statement for PostgreSQL, this stands for `LOCAL_TRANSACTION.begin`. The savepoint stays if the
- * statement fails. Every coordinator that gives shared tickets knows it.
+ * statement fails.
  */
 export const BEGINS_LOCAL = "/* nemcon begin */";
 
@@ -114,7 +113,7 @@ export function isNativeError({ columns }: Pick<OperationResult, "columns">): bo
   return columns[0] === columnNames.error;
 }
 
-/** @returns null: a node of an earlier release has run the statement as an ordinary one @throws UnreadableBytes */
+/** @returns null: it is an ordinary result @throws UnreadableBytes */
 export function nativeReplyIn(result: Pick<OperationResult, "columns" | "rows">): NativeReply | null {
   if (result.columns[0] !== columnNames.reply && !isNativeError(result)) return null;
   const from = new Reader(result.rows[0]?.[0] as Uint8Array);

@@ -83,7 +83,7 @@ export function ticketOperation(failure = "", afterClosing = ""): TicketOperatio
  * A participant's answer to a `TicketOperation`.
  *
  * @param joinsInSql whether its database has `nemcon.join`
- * @param awaitsClosing whether it can wait for a part whose PREPARE is under way. Releases before 0.24.0 lack this column
+ * @param awaitsClosing whether it can wait for a part whose PREPARE is under way
  */
 export function ticketAnswer(joinsInSql: boolean, awaitsClosing = false): OperationResult {
   const row = [BigInt(joinsInSql), BigInt(awaitsClosing)];

@@ -133,7 +133,7 @@ test("a stream neither spends nor ends the ids of another stream", () => {
     expect([ids.unusedIn(block), ids.unspentIn(block)]).toEqual([BLOCK, BLOCK]);
 });
 
-test("refused ids stay usable for four more blocks, and the newest half block of them for ever", () => {
+test("refused ids stay usable for four more blocks", () => {
   const { ids, blocks, send } = stream();
   const usable = (): number[] => range(1, BLOCK).filter((sequence) => ids.isUnused(idOf(sequence)));
   let next = BLOCK + 1;
@@ -144,11 +144,8 @@ test("refused ids stay usable for four more blocks, and the newest half block of
   for (const sequence of [...range(1, BLOCK), 1]) send(sequence, "refused");
   goOn(3);
   expect(usable()).toHaveLength(BLOCK);
-  const newest = [1, ...range(BLOCK / 2 + 2, BLOCK / 2 - 1)];
   goOn(1);
-  expect(usable()).toEqual(newest);
-  goOn(10);
-  expect(usable()).toEqual(newest);
+  expect(usable()).toEqual([]);
 });
 
 test("a stream that has ended opens no block for the submits that it still reads", () => {
