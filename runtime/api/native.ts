@@ -1,6 +1,5 @@
-/** Native statements (runtime/base/values/native.ts) in requests and answers. */
+/** Native statements (runtime/base/values/drivers/native.ts) in requests and answers. */
 
-import { assert } from "../../protocols/index.ts";
 import { NemconError } from "../base/errors/index.ts";
 import {
   nativeCommands,
@@ -22,8 +21,9 @@ export function asNative(work: readonly BranchOperation[], command: string, isLa
   );
 }
 
+/** @throws NemconError INVALID_REQUEST */
 export function nativeReplyToJson([result]: readonly OperationResult[]): object {
   const reply = result === undefined ? null : nativeReplyIn(result);
-  assert(reply !== null, "a native statement has a native reply");
+  if (reply === null) throw new NemconError("INVALID_REQUEST", "The participant has not answered as a database does.");
   return { head: reply.head, rows: reply.rows.map((row) => row.map(valueToJson)) };
 }

@@ -96,7 +96,12 @@ export class ApplicationProxy {
     this.atomicPaths = new AtomicPaths(options.atomic, options.exceptions);
     this.bodies = new HeldBodies(options);
     const deliveries = new Deliveries(this.application, participant, client, options);
-    this.ports = { participant, client, deliveries, noteFailure: (held, ...rest) => this.noteFailure(held.request, ...rest) };
+    this.ports = {
+      participant,
+      client,
+      deliveries,
+      noteFailure: (held, ...rest) => this.noteFailure(held.request, ...rest),
+    };
     this.atomic = new AtomicRequests(options, this.ports);
     this.front = this.serverFor((request, response) => this.serve(request, response));
     this.front.on("upgrade", (request, socket, head) => this.upgrade(request, socket, head));

@@ -379,15 +379,15 @@ export const areas: Readonly<Record<string, Area>> = {
     },
   },
   runs: {
-    sources: ["runtime/api/runs", "runtime/base/values/call-ledger.ts"],
+    sources: ["runtime/api/runs", "runtime/base/values/calls/ledger.ts"],
     tests: ["test/integration/http/runs.test.ts", "test/runtime/api/run-overlaps.test.ts"],
   },
   reruns: {
     sources: [
       "node/client/transact.ts",
       "runtime/api/reruns.ts",
-      "runtime/base/values/proofs.ts",
-      "runtime/base/values/call-answers.ts",
+      "runtime/base/values/calls/proofs.ts",
+      "runtime/base/values/calls/answers.ts",
     ],
     tests: [
       "test/node/client/transact.test.ts",

@@ -1,4 +1,4 @@
-/** The participant's side of runtime/base/values/expected-settings.ts: the queries with which parts have joined, and their answers. */
+/** The participant's side of runtime/base/values/drivers/expected-settings.ts: the queries with which parts have joined, and their answers. */
 
 import { createHash } from "node:crypto";
 import { levelRequestIn } from "../../../runtime/databases/sql/index.ts";

@@ -10,8 +10,8 @@ export {
   type AddressFields,
 } from "./database-address.ts";
 export * from "./javascript.ts";
-export { jsonOfProgram, LongNumber, parseJson, parseJsonForProgram, rawJson, type Json } from "./json-digits.ts";
-export { isTooDeep, TOO_DEEP, parameterToJson, parameterToJsonText, valueToJson } from "./json.ts";
+export { jsonOfProgram, LongNumber, parseJson, parseJsonForProgram, rawJson, type Json } from "./json/digits.ts";
+export { isTooDeep, TOO_DEEP, parameterToJson, parameterToJsonText, valueToJson } from "./json/values.ts";
 export { newKey, timeOfKey } from "./keys.ts";
 export * from "./messages.ts";
 export {
@@ -29,17 +29,17 @@ export {
   reportsRefusedTicket,
   ROLLBACK_HEADER,
   type RefusedCall,
-} from "./failed-call.ts";
-export * from "./mysql-packets.ts";
-export { inNameOrder } from "./name-order.ts";
-export * from "./expected-settings.ts";
-export * from "./native.ts";
+} from "./calls/failed-call.ts";
+export * from "./drivers/mysql-packets.ts";
+export { inNameOrder } from "./json/name-order.ts";
+export * from "./drivers/expected-settings.ts";
+export * from "./drivers/native.ts";
 export * from "./parts.ts";
-export type { PendingWork, ResponseFate, TakePendingWork } from "./pending-work.ts";
+export type { PendingWork, ResponseFate, TakePendingWork } from "./calls/pending-work.ts";
 export { isList } from "./notes.ts";
 export { afterTransaction, firstPage } from "./pages.ts";
-export * from "./sqlite-value.ts";
-export * from "./tickets.ts";
+export * from "./drivers/sqlite-value.ts";
+export * from "./calls/tickets.ts";
 export { mistakeInText, wallClockOf } from "./typed.ts";
 export * from "./values.ts";
 export {
@@ -60,11 +60,18 @@ export {
   writeValue,
 } from "./packed.ts";
 export { isOfPool, POOL } from "./pool.ts";
-export * from "./program-json.ts";
-export * from "./client-port.ts";
-export * from "./call-answers.ts";
-export * from "./call-header.ts";
-export * from "./call-ledger.ts";
-export { CallRepeats } from "./call-repeats.ts";
-export { Proofs } from "./proofs.ts";
-export { NO_ORIGIN, ORIGIN_HEADERS, originOf, traceIdIn, TRANSACTION_HEADER, type RequestOrigin } from "./origin.ts";
+export * from "./json/programs.ts";
+export * from "./calls/client-port.ts";
+export * from "./calls/answers.ts";
+export * from "./calls/header.ts";
+export * from "./calls/ledger.ts";
+export { CallRepeats } from "./calls/repeats.ts";
+export { Proofs } from "./calls/proofs.ts";
+export {
+  NO_ORIGIN,
+  ORIGIN_HEADERS,
+  originOf,
+  traceIdIn,
+  TRANSACTION_HEADER,
+  type RequestOrigin,
+} from "./calls/origin.ts";

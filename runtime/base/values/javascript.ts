@@ -2,7 +2,7 @@
 
 import { isDate } from "node:util/types";
 import { checkName, NemconError, shareAcrossCopies } from "../errors/index.ts";
-import { jsonOfProgram } from "./json-digits.ts";
+import { jsonOfProgram } from "./json/digits.ts";
 import { isList } from "./notes.ts";
 import { mistakeInText, timestampOf } from "./typed.ts";
 import {

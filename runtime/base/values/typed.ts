@@ -1,6 +1,6 @@
 /** The texts of parameters that are sent with their type. They come from callers, and some are written into statements. */
 
-import { isTooDeep, TOO_DEEP } from "./json.ts";
+import { isTooDeep, TOO_DEEP } from "./json/values.ts";
 import type { TypedText } from "./values.ts";
 
 const DECIMAL = /^-?\d{1,1000}(\.\d{1,1000})?$/;

@@ -27,7 +27,7 @@ export interface SqlOperation {
   readonly forUpdate?: boolean;
   /** true: where the database has no such lock to give, the statement runs without it. Default: it is refused. */
   readonly isLockOptional?: boolean;
-  /** The result is the database's own reply (native.ts). Absent: it is an ordinary result. */
+  /** The result is the database's own reply (drivers/native.ts). Absent: it is an ordinary result. */
   readonly native?: NativeCommand;
 }
 

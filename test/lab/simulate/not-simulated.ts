@@ -18,7 +18,7 @@ export const notSimulated = [
     tests: ["test/participant/outbox/", "test/suites/databases/outbox.test.ts", "test/suites/sidecar/outbox/"],
   },
   {
-    files: ["node/client/", "runtime/base/values/client-port.ts"],
+    files: ["node/client/", "runtime/base/values/calls/client-port.ts"],
     tests: ["test/node/client/", "test/integration/client/", "test/suites/servers/clients/client.test.ts"],
   },
   {
@@ -59,7 +59,7 @@ export const notSimulated = [
       "participant/tables/sqlite/",
       "participant/sql/",
       "runtime/databases/write-turns/",
-      "runtime/base/values/sqlite-value.ts",
+      "runtime/base/values/drivers/sqlite-value.ts",
     ],
     tests: ["test/participant/", "test/lab/simulate/databases-operations.test.ts"],
   },
@@ -130,7 +130,7 @@ export const notSimulated = [
       "runtime/base/telemetry/trace-context/",
       "runtime/server/trace-files.ts",
       "runtime/base/values/javascript.ts",
-      "runtime/base/values/json-digits.ts",
+      "runtime/base/values/json/digits.ts",
       "runtime/base/values/pages.ts",
       "runtime/base/values/typed.ts",
       "runtime/base/text/command-line.ts",
@@ -228,8 +228,8 @@ export const notSimulated = [
   {
     files: [
       "coordinator/transactions/tickets/local-turns.ts",
-      "runtime/base/values/expected-settings.ts",
-      "runtime/base/values/mysql-packets.ts",
+      "runtime/base/values/drivers/expected-settings.ts",
+      "runtime/base/values/drivers/mysql-packets.ts",
     ],
     tests: ["test/coordinator/transactions/shared-branch.test.ts", "test/suites/node/enlist/branch.test.ts"],
   },
@@ -239,18 +239,18 @@ export const notSimulated = [
       "runtime/databases/sql/guard.ts",
       "runtime/databases/sql/level-request.ts",
       "runtime/databases/sql/notify.ts",
-      "runtime/base/values/call-header.ts",
-      "runtime/base/values/program-json.ts",
+      "runtime/base/values/calls/header.ts",
+      "runtime/base/values/json/programs.ts",
     ],
     tests: ["test/contract/", "test/suites/node/enlist/"],
   },
   { files: ["runtime/databases/sql/mysql-locks.ts"], tests: ["test/suites/node/prisma-mysql.test.ts"] },
   {
     files: [
-      "runtime/base/values/call-answers.ts",
-      "runtime/base/values/call-ledger.ts",
-      "runtime/base/values/call-repeats.ts",
-      "runtime/base/values/proofs.ts",
+      "runtime/base/values/calls/answers.ts",
+      "runtime/base/values/calls/ledger.ts",
+      "runtime/base/values/calls/repeats.ts",
+      "runtime/base/values/calls/proofs.ts",
       "runtime/base/timers/pace.ts",
     ],
     tests: [

@@ -14,7 +14,7 @@ import {
   refusalOf,
   standsForCall,
   unproven,
-} from "../../../runtime/base/values/call-answers.ts";
+} from "../../../runtime/base/values/calls/answers.ts";
 
 const answer = (status: number, headers: Record<string, string> = {}) => answerOf(status, (name) => headers[name]);
 const RENDERED = { "nemcon-rollback": "after-call" };

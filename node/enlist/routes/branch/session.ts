@@ -40,7 +40,7 @@ export function branchOptions(options: EnlistOptions): BranchOptions {
   return { ...options, client, participant };
 }
 
-/** What a part takes the branch's settings to be, without having asked (runtime/base/values/expected-settings.ts). */
+/** What a part takes the branch's settings to be, without having asked (runtime/base/values/drivers/expected-settings.ts). */
 export interface ExpectedSettings {
   readonly answerId: string;
   /** Asks after all, through a session whose statements go ahead of the waiting ones. */

@@ -1,9 +1,9 @@
 /** Tickets, by which other services join a transaction (docs/reference/tickets.md). One is `ID~SECRET`. */
 
 import { hash, randomBytes } from "node:crypto";
-import { NemconError } from "../errors/index.ts";
-import { unpackResults } from "./packed.ts";
-import type { OperationResult, TicketOperation } from "./values.ts";
+import { NemconError } from "../../errors/index.ts";
+import { unpackResults } from "../packed.ts";
+import type { OperationResult, TicketOperation } from "../values.ts";
 
 export const TICKET_HEADER = "Nemcon-Ticket";
 export const CONTEXT_HEADER = "Nemcon-Context";

@@ -3,7 +3,7 @@
  * if the first word is CONFLICT, the transaction aborts for that reason and may run again. The rest is for people.
  */
 
-import { isError, NemconError, shareAcrossCopies } from "../errors/index.ts";
+import { isError, NemconError, shareAcrossCopies } from "../../errors/index.ts";
 
 export const FAILURE_HEADER = "Nemcon-Failure";
 /** A service's own word that its request has failed, although the status is below 400 (docs/reference/tickets.md). */

@@ -4,10 +4,10 @@
  */
 
 import { channel } from "node:diagnostics_channel";
-import type { CallAnswer } from "./call-answers.ts";
-import type { CallProgress } from "./call-header.ts";
+import type { CallAnswer } from "./answers.ts";
+import type { CallProgress } from "./header.ts";
 import type { RequestOrigin } from "./origin.ts";
-import type { MessageOperation } from "./values.ts";
+import type { MessageOperation } from "../values.ts";
 
 export interface TransactRun {
   readonly transactionId: string;

@@ -11,8 +11,8 @@ import {
   standsForCall,
   unproven,
   type CallAnswer,
-} from "./call-answers.ts";
-import { CallRepeats } from "./call-repeats.ts";
+} from "./answers.ts";
+import { CallRepeats } from "./repeats.ts";
 import { afterRefusal, FailedCall, ROLLBACK_HEADER, type RefusedCall } from "./failed-call.ts";
 
 export interface LedgerCall {

@@ -3,7 +3,7 @@
  * the ticket judges the answer by these rules: `enlist`, a branch's `fetch`, or the proxy.
  */
 
-import { NemconError } from "../errors/index.ts";
+import { NemconError } from "../../errors/index.ts";
 import { FailedCall, FAILURE_HEADER, printable, ROLLBACK_HEADER } from "./failed-call.ts";
 
 /** A header of a call: the statuses from 300 to 499 that count as its successes. */

@@ -3,10 +3,10 @@
  * an order of their own, so that a program which sends a request again may write them in another one.
  */
 
-import { UnreadableBytes } from "../packing/index.ts";
-import { rawJson } from "./json-digits.ts";
-import { packWithoutNotes, positionalPart, unpackWork } from "./packed.ts";
-import type { BranchOperation, ParameterValue } from "./values.ts";
+import { UnreadableBytes } from "../../packing/index.ts";
+import { rawJson } from "./digits.ts";
+import { packWithoutNotes, positionalPart, unpackWork } from "../packed.ts";
+import type { BranchOperation, ParameterValue } from "../values.ts";
 
 /**
  * Packed work without a heading, the same for any order of its names. It has no notes, since a request may be sent again

@@ -1,6 +1,6 @@
 /** The addresses whose services have lately shown that they join (docs/use/calls.md#the-probe). */
 
-import { isProof, type CallAnswer } from "./call-answers.ts";
+import { isProof, type CallAnswer } from "./answers.ts";
 import { isStubTicket } from "./tickets.ts";
 
 /** A rollout may put a service without the middleware behind a proven address. This bounds the harm. */

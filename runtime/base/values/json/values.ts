@@ -1,7 +1,7 @@
 /** Values as JSON, and how deep JSON may be nested. */
 
-import { parseJson, type Json } from "./json-digits.ts";
-import { limits, type ParameterValue, type SqlValue } from "./values.ts";
+import { parseJson, type Json } from "./digits.ts";
+import { limits, type ParameterValue, type SqlValue } from "../values.ts";
 
 /** Programs that read JSON by recursion would run out of stack where it is nested without a limit. */
 export function isTooDeep(json: string): boolean {

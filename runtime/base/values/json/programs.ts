@@ -1,8 +1,8 @@
 /** A program's values that nemcon stores as JSON: messages, and what a transaction with a key returns. */
 
-import { checkName, checkTime, NemconError } from "../errors/index.ts";
-import { jsonOfProgram } from "./json-digits.ts";
-import type { MessageOperation } from "./values.ts";
+import { checkName, checkTime, NemconError } from "../../errors/index.ts";
+import { jsonOfProgram } from "./digits.ts";
+import type { MessageOperation } from "../values.ts";
 
 interface WrittenMessage extends Partial<Pick<MessageOperation, "key" | "delayMs">> {
   readonly topic: string;

@@ -3,7 +3,7 @@
  * round trip, its first statement names an earlier answer, and runs only if the participant gets that answer again.
  */
 
-import type { OperationResult } from "./values.ts";
+import type { OperationResult } from "../values.ts";
 
 /** At the end, since the coordinator knows other comments by their place at the start. */
 const EXPECTATION = /\n\/\* nemcon expects ([0-9a-f]{32}) \*\/$/;

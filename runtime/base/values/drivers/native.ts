@@ -12,9 +12,9 @@
  * names the command in `native`, and the answer has the head and the rows in `reply`.
  */
 
-import { Reader, Writer } from "../packing/index.ts";
-import { readValue, writeValue } from "./packed.ts";
-import type { BranchOperation, OperationResult, SqlOperation, SqlValue } from "./values.ts";
+import { Reader, Writer } from "../../packing/index.ts";
+import { readValue, writeValue } from "../packed.ts";
+import type { BranchOperation, OperationResult, SqlOperation, SqlValue } from "../values.ts";
 
 export interface PostgresHead {
   readonly database: "postgres";

@@ -1,7 +1,7 @@
 /** Parameters as SQLite stores them, at a participant and on a service's own connection. */
 
-import { parameterToJsonText } from "./json.ts";
-import type { ParameterValue, SqlValue } from "./values.ts";
+import { parameterToJsonText } from "../json/values.ts";
+import type { ParameterValue, SqlValue } from "../values.ts";
 
 export function isSqliteValue(value: ParameterValue): value is SqlValue {
   return typeof value === "object" ? value === null || value instanceof Uint8Array : typeof value !== "boolean";
