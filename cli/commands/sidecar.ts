@@ -64,6 +64,11 @@ export function define(command: Command, shell: Shell): void {
       repeated,
     )
     .option(
+      "--plain <prefix>",
+      "with --proxy: take a write with neither a ticket nor Nemcon-Context: none only if its path begins so, or with none nowhere; may be repeated (default: /)",
+      repeated,
+    )
+    .option(
       "--proxy-max-bytes <bytes>",
       `the longest body of a request, a response or a call in a transaction, such as 8MB (default: ${proxyDefaults.maxBytes})`,
       bytes(1, 2 ** 30),

@@ -27,7 +27,7 @@ import { AtomicRequests, type LoggedFailure, type ProxyClient, type RequestPorts
 import { Calls } from "./calls.ts";
 import { headerOf, headersForApplication, MAX_HEADER_BYTES } from "./headers.ts";
 import { HeldBodies, send, wholeOf, type HeldRequest } from "./held.ts";
-import { finalAnswerTo, WITHOUT_TICKET } from "./hops.ts";
+import { finalAnswerTo, UNMARKED, WITHOUT_TICKET } from "./hops.ts";
 import { answerJoined, REFUSED } from "./joined.ts";
 import { libraryLog } from "./libraries.ts";
 import type { ProxyOptions } from "./options.ts";
@@ -183,8 +183,8 @@ export class ApplicationProxy {
   }
 
   private serve(request: IncomingMessage, response: ServerResponse): Promise<void> | void {
-    const final = finalAnswerTo(request);
-    if (final === WITHOUT_TICKET)
+    const final = finalAnswerTo(request, this.options.plain);
+    if (final === WITHOUT_TICKET || final === UNMARKED)
       this.noteFailure(request, { reason: "INVALID_REQUEST", detail: final.body.toString() });
     if (final !== null) return send(response, final);
     const ticket = headerOf(request, TICKET_HEADER);

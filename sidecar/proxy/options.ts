@@ -18,6 +18,8 @@ export interface ProxyOptions {
   readonly atomic: readonly string[];
   /** Longer prefixes, whose requests are plain. */
   readonly exceptions: readonly string[];
+  /** The prefixes of the paths that take a write with neither a ticket nor the context `none`. */
+  readonly plain: readonly string[];
   readonly callees: readonly Callee[];
   /** The participants whose services don't have to prove that they join. The sidecar's own stands for its application. */
   readonly unprobed: readonly string[];
@@ -38,6 +40,7 @@ export interface ProxyFlags {
   readonly proxy?: string;
   readonly atomic?: readonly string[];
   readonly atomicExcept?: readonly string[];
+  readonly plain?: readonly string[];
   readonly proxyMaxBytes?: number;
   readonly keyTenant?: string;
   readonly call?: readonly string[];
@@ -62,6 +65,7 @@ export function readProxy({
   proxy,
   atomic = [],
   atomicExcept = [],
+  plain,
   proxyMaxBytes,
   call = [],
   noProbe = [],
@@ -73,8 +77,11 @@ export function readProxy({
 }: ProxyFlags): ProxyOptions | null {
   if (atomic.length === 0 && (keyUser ?? keyTenant ?? atomicAtOnce ?? atomicTimeoutMs ?? atomicAttempts) !== undefined)
     throw usage("--atomic-at-once, --atomic-timeout-ms, --atomic-attempts, --key-user and --key-tenant need --atomic.");
-  if (proxy === undefined && (atomic.length + call.length + noProbe.length > 0 || proxyMaxBytes !== undefined))
-    throw usage("--atomic, --call, --no-probe and --proxy-max-bytes need --proxy.");
+  if (
+    proxy === undefined &&
+    (atomic.length + call.length + noProbe.length > 0 || (plain ?? proxyMaxBytes) !== undefined)
+  )
+    throw usage("--atomic, --call, --no-probe, --plain and --proxy-max-bytes need --proxy.");
   const exceptions = atomicExcept.map((each) => checkException(each, atomic));
   if (proxy === undefined) return null;
   const addresses = proxy.split("=");
@@ -92,6 +99,7 @@ export function readProxy({
     application: new URL(`http://${application}`),
     atomic: atomic.map((each) => checkPrefix("--atomic", each)),
     exceptions,
+    plain: plain?.filter((each) => each !== "none").map((each) => checkPrefix("--plain", each)) ?? [""],
     callees,
     unprobed: noProbe,
     keyUser: readHeader("--key-user", keyUser ?? proxyDefaults.keyUser, "X-Api-Key"),

@@ -1,7 +1,9 @@
 /** The proxy's flags, and the requests that they make atomic. */
 
+import type { IncomingMessage } from "node:http";
 import { expect, test } from "vitest";
 import { readProxy, type ProxyFlags } from "../../../sidecar/proxy/options.ts";
+import { finalAnswerTo } from "../../../sidecar/proxy/hops.ts";
 import { AtomicPaths } from "../../../sidecar/proxy/atomic-paths.ts";
 
 const proxy = "[::]:80=app:3000";
@@ -29,6 +31,8 @@ test.each<[ProxyFlags, string]>([
   [{ proxy, keyTenant: "none" }, "need --atomic"],
   [{ proxy: "a:1=127.0.0.1:2", call: ["2=a@http://a"] }, "a free port"],
   [{ proxyMaxBytes: 1 }, "need --proxy"],
+  [{ plain: ["none"] }, "need --proxy"],
+  [{ proxy, plain: ["/a/*"] }, "no pattern"],
   [{ proxy, atomic: ["/"], atomicExcept: ["/a/*"] }, "no pattern"],
   [{ proxy, atomic: ["/a", "/b/c"], atomicExcept: ["/b"] }, "excepts nothing"],
   [{ proxy, atomic: ["/a"], atomicExcept: ["/a/"] }, "excepts nothing"],
@@ -43,6 +47,21 @@ test("flags are read, and without them there is no proxy", () => {
     callees: [{ port: 7501, participant: "stock", origin: new URL("https://stock") }],
     keyUser: "x-key",
   });
+});
+
+test.each<[string[] | undefined, string, Record<string, string>, number | undefined]>([
+  [undefined, "POST /orders", {}, undefined],
+  [["none"], "POST /orders", {}, 403],
+  [["/admin"], "DELETE /orders", {}, 403],
+  [["/admin"], "POST /admin/users", {}, undefined],
+  [["none"], "GET /orders", {}, undefined],
+  [["none"], "POST /orders", { "nemcon-context": "none" }, undefined],
+  [["none"], "POST /orders", { "nemcon-ticket": "a~b" }, undefined],
+  [undefined, "POST /orders", { "nemcon-context": "readonly" }, 500],
+])("with --plain %j, the proxy refuses %s with %j by the status %s", (plain, line, headers, status) => {
+  const [method, url] = line.split(" ");
+  const options = readProxy({ proxy, ...(plain && { plain }) })!;
+  expect(finalAnswerTo({ method, url, headers } as IncomingMessage, options.plain)?.status).toBe(status);
 });
 
 const routes = new AtomicPaths(["/Orders/", "/caf%C3%A9"]);
