@@ -223,6 +223,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
     isBesideParticipants: () => isBesideParticipants,
     elsewhere: others === null ? undefined : (transaction) => others.of(transaction),
     calendarMs: () => host.ports.clock.calendarMs(),
+    clock: host.ports.clock,
     scheduler: systemScheduler,
     operationLimit: operationLimitOf(limits.operations, log),
     nodesOf: (caller) => host.callers.nodesOf(caller),

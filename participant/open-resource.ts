@@ -20,6 +20,7 @@ import { EarlierBranches, type Orphan } from "./resources/external/earlier-branc
 import { readInheritance } from "./resources/external/inheritance.ts";
 import { JournalTables } from "./resources/external/journal-tables.ts";
 import { confirmedCommitsIn, expectedIdsIn, logLostCommits } from "./resources/external/lost-commits.ts";
+import { receiptsOfCopy } from "./resources/external/lost-receipts.ts";
 import { WithOwnTables } from "./resources/external/own-tables.ts";
 import { transactionOf } from "./resources/external/parts.ts";
 import { ExternalResource, type BranchFailure } from "./resources/external/resource.ts";
@@ -275,6 +276,7 @@ function externalDatabase(
   if (kind === "application") return { database: new Application(common), earlier };
   const hasParts = config.parts === "allowed";
   const options = { ...common, ...times, lockName: hashOf(cluster, service), isolation, connections, hasParts };
+  const past = { journal: host.journal, isRestored: journals.length > 0 };
   const database = new SqlDatabase({
     ...options,
     server: sqlServerOf(options),
@@ -299,7 +301,8 @@ function externalDatabase(
         transactionOf(id),
         `The database had confirmed the commit of ${id} and lists it as prepared again, as after a restore or a failover. It is committed again.`,
       ),
-    listLost: (copy) => logLostCommits({ journal: host.journal, isRestored: journals.length > 0, log: host.log }, copy),
+    listLost: (copy) => logLostCommits({ ...past, log: host.log }, copy),
+    onAccepted: (refusedAt, copy) => journal.acceptCopy(refusedAt, receiptsOfCopy(past, copy)),
     onMisconfigured,
   });
   return { database, earlier };

@@ -21,12 +21,22 @@ import { isExternalJournal } from "./resources/external/journal-tables.ts";
 import { restoreJournalTables } from "./resources/external/restore.ts";
 import { openSqliteResource } from "./resources/sqlite/index.ts";
 import { skipWhatWasUsed } from "./tables/sqlite/tables.ts";
-import { countWaiting, settleWaiting, type WaitingChoice, type WaitingMessages } from "./tables/sqlite/waiting.ts";
+import {
+  countWaiting,
+  positionsIn,
+  settleWaiting,
+  type RestoredCopy,
+  type TopicPosition,
+  type WaitingChoice,
+  type WaitingMessages,
+} from "./tables/sqlite/waiting.ts";
 
 export interface Restored extends Renewed {
   /** Branches that could not be committed because another program has changed their rows, with details. */
   readonly damaged: ReadonlyMap<TransactionId, string>;
   readonly waiting?: readonly WaitingMessages[];
+  /** How far the copy has come in topics; absent: it knows none. */
+  readonly positions?: readonly TopicPosition[];
   /** What the next start does with the rows of the participant's outbox; absent: it has none. */
   readonly outbox?: WaitingChoice;
   /** For the report, under this key; absent: the database is embedded. */
@@ -39,17 +49,29 @@ export function hasExternalDatabase({ file }: Pick<JournalCopy, "file">): boolea
   return readOnly({ file, own: false }, isExternalJournal);
 }
 
+/** What a restore reports of a copy's messages. */
+export type RestoredMessages = Pick<Restored, "waiting" | "positions" | "outbox">;
+
 /** The messages that a restore of this copy may repeat, or will park. It changes nothing. */
-export function previewWaiting(
-  { file, meta }: JournalCopy,
-  choice: WaitingChoice,
-): Pick<Restored, "waiting" | "outbox"> {
-  return meta === null ? {} : readOnly({ file, own: false }, (database) => waitingIn(database, choice));
+export function previewWaiting({ file, meta }: JournalCopy, choice: WaitingChoice): RestoredMessages {
+  if (meta === null) return {};
+  const home = hasExternalDatabase({ file }) ? "" : (meta.succession?.service ?? meta.node);
+  const copy = { home, lastLost: Number.MAX_SAFE_INTEGER };
+  return readOnly({ file, own: false }, (database) => waitingIn(database, choice, copy, positionsIn(database)));
 }
 
-function waitingIn(database: Database.Database, choice: WaitingChoice): Pick<Restored, "waiting" | "outbox"> {
-  const waiting = countWaiting(database, choice);
-  return { ...(waiting.length > 0 && { waiting }), ...(hasOutbox(database) && { outbox: choice }) };
+function waitingIn(
+  database: Database.Database,
+  choice: WaitingChoice,
+  copy: RestoredCopy,
+  positions: readonly TopicPosition[],
+): RestoredMessages {
+  const waiting = countWaiting(database, choice, copy);
+  return {
+    ...(waiting.length > 0 && { waiting }),
+    ...(positions.length > 0 && { positions }),
+    ...(hasOutbox(database) && { outbox: choice }),
+  };
 }
 
 /** The entry by which the new journal tells a later restore of another node that this branch has committed. */
@@ -74,9 +96,9 @@ export function restoreParticipant(
   commits: ReadonlySet<TransactionId>,
   report: (restored: Restored) => string,
   undecided: ReadonlySet<TransactionId> = new Set(),
-  waitingChoice: WaitingChoice = "deliver",
+  waitingChoice: WaitingChoice = "park",
 ): Restored {
-  let found: Pick<Restored, "waiting" | "outbox"> = {};
+  let found: RestoredMessages = {};
   const damaged = new Map<TransactionId, string>();
   const branches = copy.prepared.filter(({ transaction, redo }) => redo.length > 0 && commits.has(transaction));
   let external: Pick<Restored, "inheritance"> = {};
@@ -92,20 +114,24 @@ export function restoreParticipant(
   const earlier = isExternal && isOwn ? readInheritance(file) : NO_INHERITANCE;
   const final = [...copy.final];
   const renewed = restoreUnderNewName({ ...copy, final }, renewedWith, (database, renewJournal) => {
-    const renew = (): void => {
-      found = waitingIn(database, waitingChoice);
-      settleWaiting(database, waitingChoice);
+    // The topics' own positions are about to jump.
+    const ofTopics = positionsIn(database).filter(({ consumer }) => consumer === undefined);
+    const renew = (lastLost: number): void => {
+      const restored = { home: isExternal ? "" : renewal.node, lastLost };
+      const handled = positionsIn(database).filter(({ consumer }) => consumer !== undefined);
+      found = waitingIn(database, waitingChoice, restored, [...ofTopics, ...handled]);
+      settleWaiting(database, waitingChoice, restored);
       settleOutbox(database, waitingChoice);
       renewJournal();
     };
     if (isExternal || branches.length === 0) {
       database
         .transaction(() => {
-          skipWhatWasUsed(database, restoredMs);
+          const lastLost = skipWhatWasUsed(database, restoredMs);
           const { journals = [] } = renewal.before;
           const restore = { copy, isOwn, earlier, journals, commits, undecided };
           if (isExternal) external = { inheritance: { ...restoreJournalTables(database, restore), restoredMs } };
-          renew();
+          renew(lastLost);
         })
         .immediate();
       return;
@@ -127,14 +153,14 @@ export function restoreParticipant(
         .transaction(() => {
           if (!resource.guard.valid())
             throw new NemconError("JOURNAL_LOCKED", `${copy.file}: another program changes its schema. Stop it first.`);
-          skipWhatWasUsed(database, restoredMs);
+          const lastLost = skipWhatWasUsed(database, restoredMs);
           resource.apply(branches.map(({ transaction }) => ({ ...call, transaction, request: { act: "commit" } })));
           // An operator's decision is no outcome, and could contradict a node that comes back.
           const decided = branches.filter(
             ({ transaction }) => !damaged.has(transaction) && !undecided.has(transaction),
           );
           final.push(...decided.flatMap((branch) => commitOf(branch, restoredMs)));
-          renew();
+          renew(lastLost);
         })
         .immediate();
     } finally {

@@ -84,6 +84,8 @@ function lossOf({ causes, participants }: LocalPlan, waitingMessages: "park" | "
   const loss = `This restores ${restored}. It gives up what the lost files had beyond these, so use the newest files if they still exist.`;
   if (!participants.some(({ service }) => causes.has(service))) return loss;
   const fate =
-    waitingMessages === "park" ? "are parked, unless they are delayed or their consumer is new" : "are delivered";
+    waitingMessages === "park"
+      ? "are parked if they might take effect twice, unless they are delayed or their consumer is new"
+      : "are delivered";
   return `${loss} Messages that wait in a copy may have been handled since, and ${fate}.`;
 }

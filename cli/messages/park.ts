@@ -1,16 +1,11 @@
 /** `nemcon messages --park`: sets a pending message aside, also while a worker keeps trying it. */
 
-import { withCoordinator } from "../../node/client/connection/coordinator.ts";
 import { usage } from "../../runtime/base/errors/index.ts";
 import { command } from "../../runtime/base/text/index.ts";
 import { ALL_LANES, type ParkedOperation } from "../../runtime/base/values/index.ts";
-import type { TransactionOutcome } from "../../runtime/api/index.ts";
 import type { Shell } from "../shell.ts";
 import { printOutcome } from "../tx/show.ts";
-import { consumerOf, readPending, submit, type MessagesAt } from "./requests.ts";
-
-/** A worker locks its lane for a batch, which usually ends within this time. */
-const LOCKED_MS = 90_000;
+import { consumerOf, readPending, submitBetweenBatches, type MessagesAt } from "./requests.ts";
 
 export async function parkMessage(
   shell: Shell,
@@ -29,17 +24,7 @@ export async function parkMessage(
   }
   const lane = { topic, consumer, lane: ALL_LANES, lanes: 1, after: 0 };
   const parking = { kind: "fail", ...lane, position, reason: "An operator has parked it.", attempts: 1 } as const;
-  const untilMs = performance.now() + LOCKED_MS;
-  const park = async (): Promise<TransactionOutcome> => {
-    for (;;) {
-      const outcome = await withCoordinator(shell.signal, coordinator, (remote, caller) =>
-        submit(remote, caller, participant, [parking]),
-      );
-      const isLocked = outcome.kind === "aborted" && (outcome.reason === "CONFLICT" || outcome.reason === "TIMEOUT");
-      if (!isLocked || performance.now() > untilMs) return outcome;
-    }
-  };
-  const outcome = await shell.output.waitingFor(`the batch that ${consumer} is handling`, park());
+  const outcome = await submitBetweenBatches(shell, place, parking);
   shell.exitCode = printOutcome(outcome, coordinator, shell.output);
   if (outcome.kind !== "committed") return;
   const retry = command(...about, "--as", consumer, "--retry", String(position));

@@ -4,8 +4,10 @@ import { withCoordinator, type RemoteCoordinator } from "../../node/client/conne
 import { NemconError } from "../../runtime/base/errors/index.ts";
 import type {
   ConsumerStatus,
+  FailOperation,
   MessageBatch,
   MessagesRequest,
+  RewindOperation,
   TableOperation,
   TopicStatus,
 } from "../../runtime/base/values/index.ts";
@@ -58,4 +60,26 @@ export function submit(
 ): Promise<TransactionOutcome> {
   const branches = [{ participant, operations }];
   return coordinator.submit(caller, { transaction: null, protocol: "", timeoutMs: 0, ageMs: 0, key: "", branches });
+}
+
+/** A worker locks its lane for a batch, which usually ends within this time. */
+const LOCKED_MS = 90_000;
+
+/** Changes a consumer whose workers may be running. */
+export function submitBetweenBatches(
+  shell: Shell,
+  { coordinator, participant }: MessagesAt,
+  operation: FailOperation | RewindOperation,
+): Promise<TransactionOutcome> {
+  const untilMs = performance.now() + LOCKED_MS;
+  const repeat = async (): Promise<TransactionOutcome> => {
+    for (;;) {
+      const outcome = await withCoordinator(shell.signal, coordinator, (remote, caller) =>
+        submit(remote, caller, participant, [operation]),
+      );
+      const isLocked = outcome.kind === "aborted" && (outcome.reason === "CONFLICT" || outcome.reason === "TIMEOUT");
+      if (!isLocked || performance.now() > untilMs) return outcome;
+    }
+  };
+  return shell.output.waitingFor(`the batch that ${operation.consumer} is handling`, repeat());
 }

@@ -10,7 +10,7 @@
 import { existsSync, statSync } from "node:fs";
 import type * as proto from "../../proto/gen/index.ts";
 import { hasExternalDatabase, restoreParticipant, type Restored } from "../../participant/index.ts";
-import { previewWaiting } from "../../participant/restore.ts";
+import { previewWaiting, type RestoredMessages } from "../../participant/restore.ts";
 import { isProtocolName } from "../../protocols/index.ts";
 import type { Entry } from "../../runtime/engine/index.ts";
 import { NemconError, usage } from "../../runtime/base/errors/index.ts";
@@ -80,6 +80,7 @@ export type RestoredReport = CopyReport & {
   readonly damaged: readonly (readonly [transaction: string, detail: string])[];
   /** The messages that waited in the copy; absent: none did. */
   readonly waiting?: NonNullable<Restored["waiting"]>;
+  readonly positions?: NonNullable<Restored["positions"]>;
   /** What the next start does with the rows of the participant's outbox; absent: it has none. */
   readonly outbox?: NonNullable<Restored["outbox"]>;
   readonly reason: string;
@@ -131,16 +132,8 @@ function appliedByRestores({ file, meta }: JournalCopy, service: string): Readon
   return new Set(committed.map(({ transaction }) => transaction)).difference(damaged);
 }
 
-/** A SQLite database has gone back with its consumers' rows, and the database beside a journal has not. */
-function usualChoice({ external }: CopyReport): "park" | "deliver" {
-  return external === true ? "park" : "deliver";
-}
-
 /** What `carryOut` would report of the messages that wait in the copy. */
-export function waitingOf(
-  { copy, role, report }: RestorePlan,
-  waitingMessages = usualChoice(report),
-): Pick<RestoredReport, "waiting" | "outbox"> {
+export function waitingOf({ copy, role }: RestorePlan, waitingMessages: "park" | "deliver" = "park"): RestoredMessages {
   return role === "participant" ? previewWaiting(copy, waitingMessages) : {};
 }
 
@@ -148,17 +141,18 @@ export function waitingOf(
 export function carryOut(
   { copy, role, cluster, compared, decision, report }: RestorePlan,
   reason: string,
-  waitingMessages = usualChoice(report),
+  waitingMessages: "park" | "deliver" = "park",
 ): RestoredReport {
   const restoredAt = new Date().toISOString();
   const finished = (
-    renewed: Renewed & Pick<Restored, "waiting" | "outbox">,
+    renewed: Renewed & RestoredMessages,
     damaged: ReadonlyMap<string, string> = new Map(),
   ): RestoredReport => ({
     ...report,
     node: renewed.node,
     damaged: [...damaged],
     ...(renewed.waiting && { waiting: renewed.waiting }),
+    ...(renewed.positions && { positions: renewed.positions }),
     ...(renewed.outbox && { outbox: renewed.outbox }),
     reason,
     restoredAt,

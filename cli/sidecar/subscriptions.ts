@@ -20,7 +20,7 @@ import type { Security } from "../../runtime/net/index.ts";
 import type { Subscription } from "./subscription.ts";
 
 export interface SubscriptionsOptions {
-  /** The consumer's name, which all replicas of the application share. */
+  /** The application's participant, and so the consumer's name, which all its replicas share. */
   readonly consumer: string;
   readonly atOnce: number | undefined;
   /** Lets the application tell the sidecar's requests from those of others. */
@@ -90,7 +90,17 @@ export class Subscriptions {
     const onBegin = (): void => {
       if (logged === "") log.info(withoutTokens(`${name} delivers to ${target.address}`));
     };
-    const options = { source, consumer, attempts: ATTEMPTS, atOnce, signal, cut: this.cut.signal, note, onBegin };
+    const options = {
+      source,
+      consumer,
+      inbox: consumer,
+      attempts: ATTEMPTS,
+      atOnce,
+      signal,
+      cut: this.cut.signal,
+      note,
+      onBegin,
+    };
     await this.register(new RemoteConsumer(client, source, consumer), name);
     await this.waitForPort(new URL(target.address), note);
     while (!signal.aborted)
@@ -99,7 +109,8 @@ export class Subscriptions {
       } catch (thrown) {
         const { reason, message } = NemconError.from(thrown);
         if (reason === "CONFIG_INVALID") return log.error(`${name}: ${message} Restart the sidecar to resume it.`);
-        if (message !== logged && !signal.aborted) log.error(`${name} waits, and no message is lost: ${message}`);
+        if (message !== logged && !signal.aborted)
+          log.error(`${name} waits${reason === "CONSUMER_STOPPED" ? "" : ", and no message is lost"}: ${message}`);
         logged = message;
         await this.pause(RETRY_MS);
       }
@@ -123,7 +134,7 @@ export class Subscriptions {
           log.error(`${name} waits for its topic: ${message}`);
           logged = reason;
         }
-        await this.pause(reason === "CALLER_REFUSED" ? RETRY_MS : REGISTER_MS);
+        await this.pause(reason === "CALLER_REFUSED" || reason === "CONSUMER_STOPPED" ? RETRY_MS : REGISTER_MS);
       }
   }
 

@@ -28,6 +28,8 @@ export type Relay = (
 ) => Promise<Uint8Array>;
 
 const LIST_MS = 10_000;
+/** A consumer's read waits for its receipts. */
+const RECEIPTS_MS = 1_000;
 const { Query, ListBranches, AwaitLock } = services.participant;
 
 export function queryOver(relay: Relay): LocalOptions["query"] {
@@ -81,6 +83,11 @@ export function messagesOver(relay: Relay): Omit<MessagesOptions, "coordinator">
     topics: async (node, topic, client, page) => {
       const answer = await relay(node, "list-topics", ListTopics.requestSerialize({ topic, ...page }), LIST_MS, client);
       return topicsFromProto(ListTopics.responseDeserialize(Buffer.from(answer)));
+    },
+    receipts: async (node, { consumer: receiptsOf, ...request }) => {
+      const payload = ListTopics.requestSerialize({ ...request, receiptsOf });
+      return ListTopics.responseDeserialize(Buffer.from(await relay(node, "list-topics", payload, RECEIPTS_MS, "")))
+        .receipts;
     },
     parked: async (node, topic, consumer, client, after) => {
       const answer = await relay(

@@ -18,12 +18,14 @@ import { serveMessageStream } from "./message-stream.ts";
 import { LocalMessages, type MessagesOptions } from "./messages.ts";
 import type { RefusalPace } from "../admission/pace.ts";
 import { routed } from "../replicas/routed.ts";
+import { Receipts, type ReceiptsOptions } from "./receipts.ts";
 import { serveStream } from "./stream.ts";
 import { LocalTransactions, type LocalOptions } from "./transactions.ts";
 import type { Coordinator } from "../coordinator.ts";
 
 export interface TransactionsOptions extends LocalOptions, HandlerOptions {
   readonly pace: RefusalPace;
+  readonly clock: ReceiptsOptions["clock"];
   /** The service of the replica that has an id; null: this coordinator is asked. Default: it always is. */
   readonly elsewhere?: ((transaction: string) => TransactionService | null) | undefined;
   readonly participants: Omit<MessagesOptions, "coordinator">;
@@ -41,10 +43,11 @@ export interface ServedTransactions {
 
 export function serveTransactions(coordinator: Coordinator, options: TransactionsOptions): ServedTransactions {
   const { pace, scheduler, elsewhere } = options;
-  const transactions = new LocalTransactions(coordinator, options);
+  const receipts = new Receipts({ coordinator, clock: options.clock, receipts: options.participants.receipts });
+  const transactions = new LocalTransactions(coordinator, options, receipts);
   const transactionService = elsewhere === undefined ? transactions : routed(transactions, elsewhere);
   const handlers = transactionHandlers(transactionService, options);
-  const messages = new LocalMessages({ ...options.participants, coordinator });
+  const messages = new LocalMessages({ ...options.participants, coordinator }, receipts);
   const callerOf = callersOf(options.calendarMs);
   const answered: typeof unary = (run) => unary(run, options.later);
   return {

@@ -17,6 +17,7 @@ import {
 } from "../../runtime/base/values/index.ts";
 import type { Caller, MessageService } from "../../runtime/api/index.ts";
 import type { Coordinator } from "../coordinator.ts";
+import type { Receipts, ReceiptsOptions } from "./receipts.ts";
 import type { SubmitCall } from "../transactions/calls.ts";
 
 export interface MessagesOptions {
@@ -25,6 +26,7 @@ export interface MessagesOptions {
   readonly read: (node: NodeId, request: MessagesRequest, client: string) => Promise<MessageBatch>;
   readonly free: (node: NodeId, request: FreeRequest, client: string) => Promise<void>;
   readonly topics: (node: NodeId, topic: string, client: string, page?: TopicPage) => Promise<readonly TopicStatus[]>;
+  readonly receipts: ReceiptsOptions["receipts"];
   readonly parked: (
     node: NodeId,
     topic: string,
@@ -43,13 +45,20 @@ const BEHIND_PARKED = "It waits behind a parked message of its key.";
 
 export class LocalMessages implements MessageService {
   private readonly options: MessagesOptions;
+  private readonly receipts: Pick<Receipts, "compare">;
 
-  constructor(options: MessagesOptions) {
+  constructor(options: MessagesOptions, receipts: LocalMessages["receipts"]) {
+    this.receipts = receipts;
     this.options = options;
   }
 
-  /** @throws NemconError UNKNOWN_PARTICIPANT, PARTICIPANT_UNREACHABLE, OVERLOADED, … */
+  /** @throws NemconError UNKNOWN_PARTICIPANT, PARTICIPANT_UNREACHABLE, OVERLOADED, CONSUMER_STOPPED, … */
   async read(caller: Caller, request: MessagesRequest): Promise<MessageBatch> {
+    // An operator looks at all lanes without a worker, also while the consumer is stopped.
+    if (request.consumer !== "" && (request.allLanes !== true || request.worker !== "")) {
+      this.check(request.participant);
+      await this.receipts.compare(request);
+    }
     const first = await this.readRegistered(caller, request);
     if (first.behindParked === undefined) return first;
     await this.parkBehind(caller.identity ?? "", request, first.behindParked);

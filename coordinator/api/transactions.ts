@@ -44,6 +44,7 @@ import type { OnOutcome } from "../transactions/enlistment.ts";
 import type { Sender } from "../transactions/calls.ts";
 import type { Ending } from "../transactions/interactive-calls.ts";
 import type { KeyedSubmission } from "../transactions/keys/keyed.ts";
+import type { Receipts } from "./receipts.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 import { LONGEST_TIMER_MS } from "../../runtime/base/timers/index.ts";
@@ -90,10 +91,13 @@ export class LocalTransactions implements TransactionService {
   private readonly coordinator: Coordinator;
   private readonly options: LocalOptions;
   private readonly watchers: Watchers;
+  /** null: no consumer gets messages here. */
+  private readonly receipts: Receipts | null;
   /** Callers that wait. Each function gives one of them an answer at once, such as the outcome `unknown`. */
   private readonly waiting = new Set<() => void>();
 
-  constructor(coordinator: Coordinator, options: LocalOptions) {
+  constructor(coordinator: Coordinator, options: LocalOptions, receipts: Receipts | null = null) {
+    this.receipts = receipts;
     this.coordinator = coordinator;
     this.options = options;
     this.watchers = new Watchers((listener) => coordinator.queries.watch(listener));
@@ -209,8 +213,14 @@ export class LocalTransactions implements TransactionService {
     );
     if (executed === null) return { results: [], outcome: unknown(transaction, UNDECIDED) };
     switch (executed.kind) {
-      case "done":
-        return { results: resultsOf(participant, executed.result), outcome: null };
+      case "done": {
+        const results = resultsOf(participant, executed.result);
+        const keeping = this.receipts?.noteWork(transaction, participant, request.operations) ?? null;
+        if (keeping === null) return { results, outcome: null };
+        await keeping;
+        if (this.coordinator.openTransactions.get(transaction) !== undefined) return { results, outcome: null };
+        return { results: [], outcome: await this.abort(caller, transaction) };
+      }
       case "key":
         return { results: [], outcome: outcomeIn(executed) };
       case "ended": {
@@ -237,7 +247,12 @@ export class LocalTransactions implements TransactionService {
   }
 
   async commit(caller: Caller, request: CommitRequest): Promise<TransactionOutcome> {
-    const ending = await this.coordinator.interactiveCalls.commit(this.senderOf(caller), request, (committing) =>
+    const { interactiveCalls } = this.coordinator;
+    const sender = this.senderOf(caller);
+    interactiveCalls.parties.checkOwner(sender, request.transaction);
+    const keeping = this.receipts?.beforeCommit(request.transaction) ?? null;
+    if (keeping !== null) await keeping;
+    const ending = await interactiveCalls.commit(sender, request, (committing) =>
       this.within(caller.leftMs, committing),
     );
     if (ending === null) return unknown(request.transaction, UNDECIDED);

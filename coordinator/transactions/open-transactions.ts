@@ -79,6 +79,8 @@ export interface OpenTransaction {
   isEnding: boolean;
   /** The participants whose votes have to wait for closing parts (protocols §A.23). */
   closingAt?: ReadonlySet<NodeId>;
+  /** Whether its commit is answered only when reads show it. */
+  isReadBack?: boolean;
   idle: { cancel(): void };
   /** Set once a service may work on a connection of its own, where no server sees its statements. */
   heartbeat?: { cancel(): void };

@@ -362,6 +362,7 @@ export class VirtualCluster {
         read: async (node, request) => this.messagingOf(node).deliveries.read(request, coordinator),
         free: async (node, request) => this.messagingOf(node).deliveries.free(request, coordinator),
         topics: async (node, topic, _client, page) => this.messagingOf(node).topics(topic, page),
+        receipts: async (node, request) => this.messagingOf(node).receipts(request),
         parked: async (node, topic, consumer, _client, after) =>
           this.messagingOf(node).parked({ topic, consumer }, after),
       }),

@@ -31,6 +31,7 @@ export function dialSimulated(cluster: ConnectionSurroundings): Dial {
     const served = serveTransactions(host.coordinator, {
       calendarMs: () => cluster.nowMs(),
       later: (act) => act(),
+      clock: cluster,
       scheduler: cluster,
       operationLimit: limits.operationsPerBranch,
       query: cluster.query,

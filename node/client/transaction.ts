@@ -132,10 +132,10 @@ export class ClientTransaction {
         overlaps: this.calls.overlaps,
         prove: (address, ticket, probe) => this.context.proofs.check(participant, address, ticket, probe),
         returnTicket: (ticket) => this.returnTicket(ticket, this.deadline(undefined, undefined)),
-        sendAll: async (messages) => {
+        sendAll: async (operations) => {
           await this.tails.get(participant);
           this.checkTakesWork();
-          return this.execute(participant, messages, this.deadline(undefined, undefined), false);
+          return this.execute(participant, operations, this.deadline(undefined, undefined), false);
         },
       },
       run: (operation, options = {}) => {

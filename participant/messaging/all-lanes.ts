@@ -1,22 +1,16 @@
 /** Reads a consumer's messages regardless of lanes and ahead of its cursors, for a worker that orders them by key itself. */
 
-import {
-  ALL_LANES,
-  type MessageBatch,
-  type MessagesRequest,
-  type StoredMessage,
-} from "../../runtime/base/values/index.ts";
+import { ALL_LANES, type MessageBatch, type MessagesRequest } from "../../runtime/base/values/index.ts";
 import type { StoredTables, StoredTopics } from "../tables/index.ts";
 import { cutAtHeldKey } from "./behind-parked.ts";
-import { hasTaken, type ConsumerState } from "./consumer-state.ts";
-import { dueRetries } from "./retries.ts";
+import { dueRetries, hasTaken, type ConsumerState } from "./consumer-state.ts";
 
 interface Store {
   readonly tables: Pick<StoredTables, "get" | "nextParked" | "parkedKeys">;
   readonly topics: StoredTopics;
 }
 
-const MOST_RETRIES = 32;
+const MOST_RETRIES = 200;
 const MOST_RETRY_CHARACTERS = 128 * 1024;
 
 /** The messages after `request.after` that the consumer has neither taken nor parked. */
@@ -39,7 +33,8 @@ export function readAllLanes(
   const { messages, through, behindParked } = cutAtHeldKey(tables.parkedKeys(whole), { ...read, messages: pending });
   const isHeldUp = behindParked.length > 0 && through === request.after;
   // A page and a retry may each fill an answer.
-  const retries = read.messages.length === 0 && worker !== "" ? firstRetries(store, request, state) : [];
+  const retries =
+    read.messages.length === 0 && worker !== "" ? dueRetries(state, MOST_RETRIES, MOST_RETRY_CHARACTERS) : [];
   const allLanes = {
     isReserved: worker !== "",
     isAwaited,
@@ -49,15 +44,4 @@ export function readAllLanes(
   };
   const place = { topic, consumer, lane: ALL_LANES, lanes: state.lanes.length, after: taken, through };
   return { ...place, messages, failures: 0, isParked: false, allLanes, ...(isHeldUp && { behindParked }) };
-}
-
-function firstRetries(store: Store, request: MessagesRequest, state: ConsumerState): StoredMessage[] {
-  const retries: StoredMessage[] = [];
-  let characters = 0;
-  for (const message of dueRetries(store.tables, request, state).take(MOST_RETRIES)) {
-    characters += message.body.length;
-    if (retries.length > 0 && characters > MOST_RETRY_CHARACTERS) break;
-    retries.push(message);
-  }
-  return retries;
 }

@@ -2,6 +2,7 @@
 
 import type { FailureReport, StoredMessage } from "../../runtime/base/values/index.ts";
 import { laneOf } from "../tables/index.ts";
+import type { Retries } from "./retries.ts";
 
 /** Who works on a lane. */
 interface Holder {
@@ -30,8 +31,8 @@ export interface Lane extends Held {
 
 export interface ConsumerState {
   readonly lanes: readonly Lane[];
-  /** Parked messages that are to be tried again, one at a time: by position, the key of each. */
-  readonly parked: Held & { readonly again: Map<number, string> };
+  /** One worker at a time gets the parked messages that are to be tried again. */
+  readonly parked: Held & { readonly retries: Retries };
   /** A worker that reads all lanes excludes every other worker. */
   readonly allLanes: Held;
   /** The positions that were parked last, which that worker may still have in its memory. */
@@ -50,4 +51,16 @@ export function reservable({ lanes, parked, allLanes }: ConsumerState): Held[] {
 
 export function hasTaken({ lanes }: ConsumerState, message: Pick<StoredMessage, "key" | "position">): boolean {
   return message.position <= (lanes[laneOf(message, lanes.length)]?.position ?? 0);
+}
+
+/** The first parked messages that are to be tried again: at least one, and at most so many with so many characters. */
+export function dueRetries(state: ConsumerState, most: number, mostCharacters: number): StoredMessage[] {
+  const retries: StoredMessage[] = [];
+  let characters = 0;
+  for (const message of state.parked.retries.due((each) => hasTaken(state, each)).take(most)) {
+    characters += message.body.length;
+    if (retries.length > 0 && characters > mostCharacters) break;
+    retries.push(message);
+  }
+  return retries;
 }

@@ -25,15 +25,14 @@ import {
 } from "../tables/index.ts";
 import { readAllLanes } from "./all-lanes.ts";
 import { cutAtHeldKey } from "./behind-parked.ts";
-import { hasTaken, reservable, type ConsumerState, type Held, type Lane } from "./consumer-state.ts";
-import { dueRetries } from "./retries.ts";
+import { dueRetries, hasTaken, reservable, type ConsumerState, type Held, type Lane } from "./consumer-state.ts";
+import { Retries } from "./retries.ts";
 
 export interface DeliveriesOptions {
   readonly tables: Pick<StoredTables, "get" | "message" | "nextInLane" | "nextParked" | "parkedKeys"> & {
     /** The consumers of a topic; of all topics without a name. */
     consumers(topic?: string): readonly KeyOf<"consumers">[];
-    /** Positions of parked messages that are to be tried again. */
-    toTryAgain(topic: string, consumer: string): readonly number[];
+    toTryAgain(topic: string, consumer: string): readonly (readonly [position: number, key: string])[];
     firstRestored(topic: string): number | null;
   };
   readonly topics: StoredTopics;
@@ -72,6 +71,7 @@ const HOLD_MS = 30_000;
 const RETURN_MS = 5_000;
 const DEFAULT_MESSAGES = 100;
 const MOST_LAST_PARKED = 200;
+const MOST_RETRY_CHARACTERS = 1024 * 1024;
 
 export class Deliveries {
   private readonly options: DeliveriesOptions;
@@ -188,9 +188,15 @@ export class Deliveries {
       } else if (change.table === "cursors") {
         const { topic, consumer, lane } = change.key;
         this.advanced?.add(topic);
-        const known = this.topics.get(topic)?.consumers.get(consumer)?.lanes[lane];
-        if (known === undefined || change.values === null) continue;
-        this.applyCursor(known, change.values);
+        const known = this.topics.get(topic)?.consumers.get(consumer);
+        const moved = known?.lanes[lane];
+        if (known === undefined || moved === undefined || change.values === null) continue;
+        if (change.values.position < moved.position) {
+          // The consumer was rewound, so what its workers remember counts no more.
+          [moved.holder, known.allLanes.holder] = [null, null];
+          moved.seen = 0;
+        }
+        this.applyCursor(moved, change.values);
         this.wake(topic);
       }
   }
@@ -286,8 +292,7 @@ export class Deliveries {
     if (values !== null && !lastParked.includes(position)) lastParked.push(position);
     if (lastParked.length > MOST_LAST_PARKED) lastParked.shift();
     if (parked.holder?.through === position) parked.holder = null;
-    if (values?.again === 1) parked.again.set(position, values.key);
-    else parked.again.delete(position);
+    parked.retries.noteChange(position, values);
     this.wake(topic);
   }
 
@@ -339,9 +344,7 @@ export class Deliveries {
       const { position, failures } = tables.get("cursors", { topic, consumer, lane }) ?? { position: 0, failures: 0 };
       return { position, seen: position, failures, holder: null };
     });
-    const keyAt = (position: number): string => tables.get("parked", { topic, consumer, position })?.key ?? "";
-    const again = new Map(tables.toTryAgain(topic, consumer).map((position) => [position, keyAt(position)]));
-    const parked = { again, holder: null };
+    const parked = { retries: new Retries(tables, { topic, consumer }), holder: null };
     // Before a restart, workers may have got any message.
     const givenThrough = this.options.topics.last(topic);
     const state = {
@@ -460,13 +463,15 @@ export class Deliveries {
 
   private findParked(request: RelayedRequest, known: Consumer): MessageBatch | null {
     const { parked, lanes } = known;
-    const [message] = this.isHeld(parked) ? [] : dueRetries(this.options.tables, request, known);
-    if (message === undefined) return null;
+    const most = request.parkedInBatches === true ? mostFor(request) : 1;
+    const due = this.isHeld(parked) ? [] : dueRetries(known, most, MOST_RETRY_CHARACTERS);
+    const messages = due.toSorted((one, other) => one.position - other.position);
+    const position = messages.at(-1)?.position;
+    if (position === undefined) return null;
     const { topic, consumer } = request;
-    const { position } = message;
     this.hold(parked, request, position);
     const place = { topic, consumer, lane: lanes.length, lanes: lanes.length, after: position, through: position };
-    return { ...place, messages: [message], failures: 0, isParked: true };
+    return { ...place, messages, failures: 0, isParked: true };
   }
 
   private hold(lane: Held, { worker, holdMs, via }: RelayedRequest, through: number): void {

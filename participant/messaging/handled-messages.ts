@@ -12,7 +12,7 @@ export interface HandledMessagesOptions {
   readonly tables: Pick<SqliteResource["tables"], "topics">;
   readonly deliveries: Pick<Deliveries, "drainAdvancedTopics" | "takenByAll">;
   readonly limits: Pick<StoreLimits, "needsSpace" | "noteNothingToDelete">;
-  readonly clock: Pick<Clock, "calendarMs">;
+  readonly clock: Pick<Clock, "calendarMs" | "nowMs">;
   /** How long after its commit a message is kept, in milliseconds. Default: a day. */
   readonly messageKeepMs?: number | undefined;
 }
@@ -25,6 +25,8 @@ export interface Deletion {
 }
 
 const DAY_MS = 86_400_000;
+/** A rewind is nearly always decided within this time. */
+const REWIND_MS = 60_000;
 
 export class HandledMessages {
   private readonly options: HandledMessagesOptions;
@@ -34,9 +36,16 @@ export class HandledMessages {
   /** The topics whose entry there may be outdated. */
   private readonly changed = new Set<string>();
 
+  private pausedUntilMs = Number.NEGATIVE_INFINITY;
+
   constructor(options: HandledMessagesOptions) {
     this.options = options;
     this.keepMs = options.messageKeepMs ?? DAY_MS;
+  }
+
+  /** A transaction may take a consumer back to messages that it has found kept. */
+  pause(): void {
+    this.pausedUntilMs = this.options.clock.nowMs() + REWIND_MS;
   }
 
   /** @returns what may be deleted now; null: nothing */
@@ -47,7 +56,7 @@ export class HandledMessages {
     const { topic, atMs } = this.oldest();
     if (topic === null) limits.noteNothingToDelete();
     const untilMs = limits.needsSpace ? Number.POSITIVE_INFINITY : clock.calendarMs() - this.keepMs;
-    if (topic === null || atMs > untilMs) return null;
+    if (topic === null || atMs > untilMs || clock.nowMs() < this.pausedUntilMs) return null;
     this.changed.add(topic);
     return { topic, through: deliveries.takenByAll(topic), untilMs };
   }

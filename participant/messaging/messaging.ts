@@ -7,6 +7,8 @@ import {
   type ConsumerStatus,
   type ParkedMessage,
   type ParkedPlace,
+  type Receipt,
+  type ReceiptsRequest,
   type TopicPage,
   type TopicStatus,
 } from "../../runtime/base/values/index.ts";
@@ -16,6 +18,7 @@ import { LeaseQueue } from "./lease-queue.ts";
 import type { SqliteResource } from "../resources/sqlite/index.ts";
 import type { SqliteResourceOptions } from "../resources/sqlite/options.ts";
 import { StoreLimits, type StoreLimitsOptions } from "./store-limits.ts";
+import { receiptsIn, type ResolvedWork } from "../tables/index.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
 export interface MessagingOptions
@@ -38,6 +41,7 @@ interface Parts {
   readonly deliveries: Deliveries;
   readonly leases: LeaseQueue;
   readonly limits: StoreLimits;
+  readonly handled: HandledMessages;
   readonly upkeep: Upkeep;
 }
 
@@ -52,6 +56,7 @@ export class Messaging {
     this.hooks = {
       nowMs: () => options.clock.nowMs(),
       fullStore: (work, undecided) => {
+        if (work.operations.some(mayRewind)) this.parts?.handled.pause();
         const why = this.parts?.limits.refusal(work, undecided) ?? null;
         if (why !== null) this.parts?.upkeep.makeRoom();
         return why;
@@ -72,7 +77,7 @@ export class Messaging {
     const leases = new LeaseQueue({ ...this.options, tables });
     const handled = new HandledMessages({ ...this.options, tables, deliveries, limits: storeLimits });
     const upkeep = new Upkeep({ ...this.options, journal, tables, deliveries, handled });
-    this.parts = { tables, deliveries, leases, limits: storeLimits, upkeep };
+    this.parts = { tables, deliveries, leases, limits: storeLimits, handled, upkeep };
   }
 
   get deliveries(): Deliveries {
@@ -131,10 +136,18 @@ export class Messaging {
     return this.opened.tables.parked(topic, consumer, after);
   }
 
+  receipts(request: ReceiptsRequest): Receipt[] {
+    return receiptsIn(this.opened.tables, request);
+  }
+
   close(): void {
     this.parts?.deliveries.close();
     this.parts?.leases.close();
     this.parts?.upkeep.close();
     this.parts = null;
   }
+}
+
+function mayRewind(operation: ResolvedWork["operations"][number]): boolean {
+  return operation.kind === "rewind" || (operation.kind === "receipt" && operation.act === "settle");
 }

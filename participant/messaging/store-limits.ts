@@ -29,8 +29,6 @@ export class StoreLimits {
   private readonly names: NameLimit;
   /** At least the bytes of all messages: only when that is too much, what was deleted meanwhile is looked at. */
   private mostBytes = Number.POSITIVE_INFINITY;
-  /** null: not counted since it has changed. */
-  private parkedBytes: number | null = null;
   private hasRefused = false;
 
   constructor(options: StoreLimitsOptions) {
@@ -39,15 +37,13 @@ export class StoreLimits {
   }
 
   committed(changes: readonly TableChange[]): void {
-    if (changes.some(({ table }) => table === "parked" || table === "consumers")) this.parkedBytes = null;
     if (changes.some(({ table }) => table === "consumers")) this.names.countAgain();
   }
 
   /** Whether handled messages have to go before their time. They leave half of the space to new messages, or all. */
   get needsSpace(): boolean {
     const { tables, messageBytes } = this.options;
-    this.parkedBytes ??= tables.parkedBytes();
-    return this.hasRefused || tables.topics.bytes + this.parkedBytes > messageBytes / 2;
+    return this.hasRefused || tables.topics.bytes + tables.parkedBytes() > messageBytes / 2;
   }
 
   noteNothingToDelete(): void {
@@ -67,11 +63,10 @@ export class StoreLimits {
       else if (operation.kind === "take") most = messageBytes * FOR_CONSUMERS;
     if (addedBytes === 0) return null;
     if (this.mostBytes + addedBytes > most) {
-      this.parkedBytes ??= tables.parkedBytes();
       const undecided = [before, ...others()]
         .flat()
         .reduce((sum, each) => sum + (each.table === "messages" ? sizeOfMessage(each.message) : 0), 0);
-      this.mostBytes = tables.topics.bytes + this.parkedBytes + undecided;
+      this.mostBytes = tables.topics.bytes + tables.parkedBytes() + undecided;
       if (before.some(({ table }) => table === "cursors")) most = messageBytes * FOR_CONSUMERS;
     }
     const isTooMuch = this.mostBytes + addedBytes > most;
@@ -86,8 +81,8 @@ export class StoreLimits {
   private slowest(): string {
     const { tables, deliveries } = this.options;
     const { topic = "", messages = 0, bytes = 0 } = tables.topics.largest(1)[0] ?? {};
-    if ((this.parkedBytes ?? 0) > bytes) return "Most are parked: retry or drop them (nemcon messages --parked).";
-    if (this.mostBytes > 2 * (tables.topics.bytes + (this.parkedBytes ?? 0)))
+    if (tables.parkedBytes() > bytes) return "Most are parked: retry or drop them (nemcon messages --parked).";
+    if (this.mostBytes > 2 * (tables.topics.bytes + tables.parkedBytes()))
       return "Most are of this transaction, or of other transactions in flight: send less at once.";
     const consumers = tables
       .consumers(topic)

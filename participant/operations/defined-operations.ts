@@ -81,6 +81,8 @@ const groupOf: Readonly<Record<Exclude<BranchOperation["kind"], "call">, Operati
   fail: "messages",
   parked: "messages",
   forget: "messages",
+  rewind: "messages",
+  receipt: "messages",
   lease: "locks",
   fence: "locks",
   ticket: "tickets",
@@ -245,7 +247,9 @@ export class DefinedOperations {
       const name = each.kind === "call" ? each.name : groupOf[each.kind];
       // Operators retry and drop parked messages.
       if (each.kind === "parked" && this.mayRun(caller, name, "operate")) return false;
-      return !this.mayRun(caller, name, each.kind === "forget" ? "operate" : "submit");
+      // A coordinator's own work names no caller.
+      if (each.kind === "receipt") return caller !== "";
+      return !this.mayRun(caller, name, each.kind === "forget" || each.kind === "rewind" ? "operate" : "submit");
     });
     return operation === undefined ? null : mayNot(caller, this.inWords(operation));
   }
@@ -254,6 +258,7 @@ export class DefinedOperations {
     const { participant } = this;
     if (operation.kind === "call") return `call ${participant}.${operation.name}`;
     if (operation.kind === "forget") return `delete a consumer at ${participant}: that needs the right operate`;
+    if (operation.kind === "rewind") return `rewind a consumer at ${participant}: that needs the right operate`;
     return `use ${operation.kind === "sql" ? "SQL" : groupOf[operation.kind]} at ${participant}`;
   }
 

@@ -6,7 +6,7 @@
 import { isError } from "../../runtime/base/errors/index.ts";
 import type { Log } from "../../runtime/base/telemetry/logs/index.ts";
 import type { Metric } from "../../runtime/base/telemetry/metrics/index.ts";
-import type { BranchOperation, SqlOperation } from "../../runtime/base/values/index.ts";
+import type { BranchOperation, MessageOperation, SqlOperation } from "../../runtime/base/values/index.ts";
 import { Backlog } from "./backlog.ts";
 import type { OutboxRestores } from "./restores.ts";
 import type { OutboxRow, OutboxTable } from "./table.ts";
@@ -16,6 +16,8 @@ export interface MoverPorts {
   readonly restores: OutboxRestores;
   /** Runs one transaction at this participant, and returns when it is applied. @throws if it may not have committed */
   readonly commit: (statements: readonly SqlOperation[], operations: readonly BranchOperation[]) => Promise<void>;
+  /** Whether all consumers would know the message if they have had it before. */
+  readonly isRepeatable: (message: MessageOperation) => boolean;
   readonly isUp: () => boolean;
   /** How often this process has found an older copy in its database's place. */
   readonly replacements: () => number;
@@ -108,7 +110,7 @@ export class OutboxMover {
     this.backlog.noteLowest(rows[0]?.id ?? null, this.ports.nowMs());
     const { restoredThrough } = this;
     const restored = restoredThrough === null ? [] : rows.filter(({ id }) => id <= restoredThrough);
-    if (restored.length > 0) await this.park(restored);
+    if (restored.length > 0) await this.settleRestored(restored);
     else if (restoredThrough === null) await this.move(rows);
     else {
       await commit([], [restores.settling()]);
@@ -144,7 +146,7 @@ export class OutboxMover {
     if (isNewRestore) this.restoredThrough = highestId;
     if (isNewRestore && highestId > 0n)
       log.warn(
-        `A restore may have brought rows of the outbox ${table.name} back that were sent already, so its rows up to the id ${highestId} are parked ${table.parkedUnder(null)}. Delete those that have had their effect, and send the others by: ${table.releasing}`,
+        `A restore may have brought rows of the outbox ${table.name} back that were sent already, so its rows up to the id ${highestId} are parked ${table.parkedUnder(null)}, except those that an inbox would know by their nemconId. Delete those that have had their effect, and send the others by: ${table.releasing}`,
       );
     return true;
   }
@@ -170,6 +172,13 @@ export class OutboxMover {
       log.error(`The row ${id} of the outbox ${table.name} is parked ${table.parkedUnder(id)}. ${why} ${remedy}`);
     if (bad.length > LOGGED_BAD_ROWS)
       log.error(`In all, ${bad.length} rows of this batch of the outbox ${table.name} are parked. ${remedy}`);
+  }
+
+  private async settleRestored(rows: readonly OutboxRow[]): Promise<void> {
+    const { isRepeatable } = this.ports;
+    const repeatable = new Set(rows.filter((row) => row.kind === "message" && isRepeatable(row.message)));
+    if (repeatable.size < rows.length) await this.park(rows.filter((row) => !repeatable.has(row)));
+    await this.move([...repeatable]);
   }
 
   private async park(rows: readonly OutboxRow[]): Promise<void> {

@@ -16,10 +16,12 @@ import {
   type ForgetOperation,
   type OperationResult,
   type ParkedOperation,
+  type RewindOperation,
   type StoredMessage,
   type TakeOperation,
 } from "../../runtime/base/values/index.ts";
 import { DONE, rowOf, type LockedRows, type RefusedOperation } from "./locked-rows.ts";
+import { receiptsPlace } from "./receipt-rows.ts";
 import type { KeyOf, ParkedKeys, StoredTables, ValuesOf } from "./tables.ts";
 import { laneOf } from "./topics.ts";
 
@@ -38,7 +40,7 @@ export function parkedAhead(
 
 /** Whether an earlier message of its key is parked. */
 export function isBehindParked(keys: ParkedKeys, { key, position }: Pick<StoredMessage, "key" | "position">): boolean {
-  return (keys.get(key)?.[0] ?? position) < position;
+  return (keys.after(key, 0) ?? position) < position;
 }
 
 export class ConsumerWork {
@@ -93,7 +95,29 @@ export class ConsumerWork {
     if (known === null) return { rowsAffected: 0, columns: [], rows: [] };
     this.rows.put("consumers", { topic, consumer }, null);
     for (let lane = 0; lane < known.lanes; lane += 1) this.rows.put("cursors", { topic, consumer, lane }, null);
+    this.dropNotes({ topic, consumer });
     return DONE;
+  }
+
+  rewind(operation: RewindOperation): Result {
+    const { topic, consumer, after } = operation;
+    const lanes = this.rows.read("consumers", { topic, consumer }, "share")?.lanes;
+    if (lanes === undefined) return noConsumer(operation);
+    for (let lane = 0; lane < lanes; lane += 1) this.moveWithin({ topic, consumer, lane, lanes }, 0, after);
+    this.dropNotes({ topic, consumer });
+    return DONE;
+  }
+
+  /** Moves a cursor that is outside these positions to the nearer one. */
+  moveWithin(lane: ConsumerLane, least: number, most: number): void {
+    const { position } = this.lockCursor(lane);
+    if (position < least || position > most) this.moveCursor(lane, position < least ? least : most);
+  }
+
+  /** An operator has chosen where the consumer goes on, whatever the receipts of its homes say. */
+  private dropNotes(consumer: KeyOf<"consumers">): void {
+    const at = receiptsPlace({ sender: "", ...consumer });
+    for (const { lock } of this.rows.view.fencesAt(at)) this.rows.put("fences", { at, lock }, null);
   }
 
   /** Cursors that are further on stay, so this may be repeated, and does not make an effect happen once. */
@@ -170,7 +194,7 @@ export class ConsumerWork {
     return { reason: "STATEMENT_REFUSED", detail };
   }
 
-  private lockCursor(lane: ConsumerLane): ValuesOf<"cursors"> {
+  lockCursor(lane: ConsumerLane): ValuesOf<"cursors"> {
     return this.rows.read("cursors", laneKey(lane), "own") ?? { position: 0, failures: 0 };
   }
 
@@ -186,7 +210,7 @@ export class ConsumerWork {
     this.rows.put("cursors", laneKey(lane), { position, failures: 0 });
   }
 
-  /** Takes no lock, since a cursor only moves on, and a retry must not wait for its lane's batches. */
+  /** Takes no lock, since only a rewind moves a cursor back, and a retry must not wait for its lane's batches. */
   private isPassed({ topic, consumer, position }: KeyOf<"parked">, key: string): boolean {
     const { view } = this.rows;
     const lane = laneOf({ key, position }, view.get("consumers", { topic, consumer })?.lanes ?? 1);
@@ -213,7 +237,7 @@ function noMessage({ topic, position }: FailOperation): RefusedOperation {
   return { reason: "STATEMENT_REFUSED", detail: `${topic} has no message ${position} that could be parked.` };
 }
 
-function noConsumer({ topic, consumer }: ConsumerLane): RefusedOperation {
+function noConsumer({ topic, consumer }: KeyOf<"consumers">): RefusedOperation {
   return { reason: "CURSOR_MOVED", detail: `${topic} has no consumer ${consumer}.` };
 }
 

@@ -19,11 +19,14 @@ export { MessageOrder, type OrderKey, type Release } from "./order.ts";
 export { isBehindParked, parkedAhead } from "./consumers.ts";
 export type { RefusedOperation, RowLock } from "./locked-rows.ts";
 export { lockOfKey, refusedMessage, usedKey } from "./operations.ts";
+export { hasInbox, receiptsIn } from "./receipts.ts";
+export { RECEIPT_ROWS, receiptsBefore, UNKNOWN_POSITION } from "./receipt-rows.ts";
 export {
   columnsOf,
   definitionsOf,
   keyIn,
   keyText,
+  NO_PARKED_KEYS,
   ownTables,
   type Columns,
   type KeyOf,

@@ -2,8 +2,10 @@
 
 import type { TransactionId } from "../../protocols/index.ts";
 import {
+  idIn,
   isTooDeep,
   limits,
+  MESSAGE_ID,
   ticketAnswer,
   TOO_DEEP,
   type FenceOperation,
@@ -15,6 +17,7 @@ import {
 } from "../../runtime/base/values/index.ts";
 import { ConsumerWork } from "./consumers.ts";
 import { DONE, LockedRows, rowOf, type RefusedOperation, type RowLock } from "./locked-rows.ts";
+import { ReceiptWork } from "./receipts.ts";
 import { keyText, type TableChange, type ValuesOf } from "./tables.ts";
 
 /** Runs operations of one branch. */
@@ -40,6 +43,10 @@ export class TableWork extends LockedRows {
         return new ConsumerWork(this).parked(operation);
       case "forget":
         return new ConsumerWork(this).forget(operation);
+      case "rewind":
+        return new ConsumerWork(this).rewind(operation);
+      case "receipt":
+        return new ReceiptWork(this, operation).run();
       case "lease":
         return this.lease(operation);
       case "fence":
@@ -152,8 +159,10 @@ export function refusedMessage(message: MessageOperation): RefusedOperation | nu
 function refusedBody({ topic, body }: MessageOperation): RefusedOperation | null {
   if (isTooDeep(body)) return { reason: "LIMIT_EXCEEDED", detail: `A message for ${topic}: ${TOO_DEEP}.` };
   try {
-    JSON.parse(body);
-    return null;
+    const id = idIn(JSON.parse(body));
+    if (id === undefined || (typeof id === "string" && id !== "")) return null;
+    const detail = `The field ${MESSAGE_ID} of a message for ${topic} must be a text that no other message has, such as a UUID.`;
+    return { reason: "STATEMENT_FAILED", detail };
   } catch {
     return { reason: "STATEMENT_FAILED", detail: `The body of a message for ${topic} is not JSON.` };
   }

@@ -73,8 +73,14 @@ export type TableChange =
   /** A message gets its position when the change is applied, so that positions are in the order of the commits. */
   | { readonly table: "messages"; readonly message: NewMessage };
 
-/** By key: the positions of a consumer's parked messages, in rising order. Messages without a key hold none. */
-export type ParkedKeys = ReadonlyMap<string, readonly number[]>;
+/** The keys of a consumer's parked messages. Messages without a key hold none. */
+export interface ParkedKeys {
+  readonly size: number;
+  /** The position of the key's first parked message after this position; null: there is none. */
+  after(key: string, position: number): number | null;
+}
+
+export const NO_PARKED_KEYS: ParkedKeys = { size: 0, after: () => null };
 
 /** What is committed in these tables. */
 export interface StoredTables {
@@ -88,6 +94,8 @@ export interface StoredTables {
   /** The same among the messages that the consumer has parked. */
   nextParked(lane: ConsumerLane, after: number): number | null;
   parkedKeys(consumer: KeyOf<"consumers">): ParkedKeys;
+  /** The committed fences with this value of `at`. */
+  fencesAt(at: string): readonly { readonly lock: string; readonly token: number }[];
   /** How long this participant has run, in milliseconds, over all its starts. A crash may lose the last of it. */
   readonly ageMs: number;
   /** The name by which clients know this participant. */
@@ -137,6 +145,10 @@ export class BranchView implements StoredTables {
     return this.stored.last(topic);
   }
 
+  fencesAt(at: string): ReturnType<StoredTables["fencesAt"]> {
+    return this.stored.fencesAt(at);
+  }
+
   nextInLane(lane: ConsumerLane, after: number): number | null {
     return this.stored.nextInLane(lane, after);
   }
@@ -160,7 +172,7 @@ export class BranchView implements StoredTables {
   /** Only committed messages hold their keys, since a worker parks in a transaction of its own. */
   parkedKeys({ topic, consumer }: KeyOf<"consumers">): ParkedKeys {
     const isNew = this.changes.some((each) => each.table === "consumers" && isSameKey(each.key, { topic, consumer }));
-    return isNew ? new Map() : this.stored.parkedKeys({ topic, consumer });
+    return isNew ? NO_PARKED_KEYS : this.stored.parkedKeys({ topic, consumer });
   }
 }
 

@@ -69,7 +69,7 @@ class Reservation {
     this.target = target;
     this.options = options;
     this.outages = outages;
-    this.consumer = new RemoteConsumer(client, options.source, options.consumer);
+    this.consumer = new RemoteConsumer(client, options.source, options.consumer, options.inbox);
     this.attempts = new Attempts(options);
     this.window = new Window((pending) => this.attempts.failing(pending, this.time.nowMs()) !== null);
   }
@@ -284,16 +284,25 @@ class Reservation {
   private async store(): Promise<void> {
     const { consumer, window } = this;
     const { source, note } = this.options;
+    const accepted = [...this.unsettled.keys().filter((pending) => this.unsettled.get(pending) === null)];
+    if (accepted.length > 0)
+      await consumer.settleRetries(
+        accepted.map(({ message }) => message.position),
+        null,
+      );
+    for (const pending of accepted) this.unsettled.delete(pending);
+    this.settledCount += accepted.length;
     for (const [pending, reason] of this.unsettled) {
+      if (reason === null) continue;
       const { position } = pending.message;
-      const isRetry = pending.origin === "retry" || reason === null;
-      const isStored = await (isRetry ? consumer.settleRetry(position, reason) : consumer.park(position, reason));
+      const isRetry = pending.origin === "retry";
+      const isStored = await (isRetry ? consumer.settleRetries([position], reason) : consumer.park(position, reason));
       this.unsettled.delete(pending);
       this.settledCount += 1;
       // A message that is not parked stays in the window, so that no cursor passes it.
-      if (reason !== null && (isStored || isRetry)) this.removeParked(pending);
+      if (isStored || isRetry) this.removeParked(pending);
       const list = `nemcon messages ${source.topic} --at ${source.participant} --parked`;
-      if (isStored && reason !== null) note(`${reason} The relay has parked message ${position}. See ${list}.`);
+      if (isStored) note(`${reason} The relay has parked message ${position}. See ${list}.`);
     }
     const through = window.doneThrough;
     if (through <= this.committedPosition) return;

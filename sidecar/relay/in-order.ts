@@ -2,7 +2,7 @@
 
 import type { ConsumerNotice } from "../../node/client/index.ts";
 import { NemconError } from "../../runtime/base/errors/index.ts";
-import { limits, type FailureReport } from "../../runtime/base/values/index.ts";
+import { limits, withPort, type FailureReport } from "../../runtime/base/values/index.ts";
 import { stoppedBy, type CarryOptions } from "./options.ts";
 import { RemoteConsumer, type RelayClient } from "./remote-consumer.ts";
 import type { Answer, Target } from "./target.ts";
@@ -58,7 +58,8 @@ export async function carryInOrder(client: RelayClient, target: Target, options:
   };
 
   const batches = { most: target.most, atOnce: limits.lanes, timeoutMs: BATCH_MS };
-  const consuming = { at, as: consumer, attempts, signal, onFailure, onNotice, ...batches };
+  const port = { inbox: options.inbox, retriesAlone: target.retriesAlone === true, namesDelivered: true };
+  const consuming = withPort({ at, as: consumer, attempts, signal, onFailure, onNotice, ...batches }, port);
   await client.consume(topic, consuming, async (messages, _transaction, late, batch) => {
     const startMs = performance.now();
     for (const message of messages) {

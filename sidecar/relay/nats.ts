@@ -38,6 +38,7 @@ interface Known {
 
 export class JetStream implements Target {
   readonly most = 100;
+  readonly retriesAlone = true;
   readonly address: string;
   readonly hidden = null;
   private readonly subject: string;

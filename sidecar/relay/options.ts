@@ -6,6 +6,8 @@ import type { Answer, Source } from "./target.ts";
 export interface CarryOptions {
   readonly source: Source;
   readonly consumer: string;
+  /** The participant of the receiver's database, which has an inbox. The consumer goes back with it. Default: none. */
+  readonly inbox?: string;
   /** After how many failed attempts a message is parked. */
   readonly attempts: number;
   /** How many requests may be under way, one of each key. Default: each lane's messages are delivered in order. */

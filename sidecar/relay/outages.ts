@@ -13,6 +13,7 @@ const HOPELESS: ReadonlySet<Reason> = new Set<Reason>([
   "INVALID_REQUEST",
   "NOT_AVAILABLE",
   "CLIENT_CLOSED",
+  "CONSUMER_STOPPED",
 ]);
 
 export class Outages {

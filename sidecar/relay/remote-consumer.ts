@@ -2,18 +2,21 @@
 
 import { randomUUID } from "node:crypto";
 import type { ConnectedClient } from "../../node/client/client.ts";
-import type { Operation } from "../../node/client/index.ts";
+import type { Operation, Outcome } from "../../node/client/index.ts";
 import { NemconError } from "../../runtime/base/errors/index.ts";
 import { command } from "../../runtime/base/text/index.ts";
 import {
   ALL_LANES,
+  portOf,
   type FailureReport,
   type MessageBatch,
   type StoredMessage,
+  type ParkedOperation,
+  type TakeOperation,
 } from "../../runtime/base/values/index.ts";
 import type { Source } from "./source.ts";
 
-export type RelayClient = Pick<ConnectedClient, "consume" | "submit" | "messages" | "time">;
+export type RelayClient = Pick<ConnectedClient, "consume" | "submit" | "transact" | "messages" | "time">;
 
 export type AllLanesPage = MessageBatch & Required<Pick<MessageBatch, "allLanes">>;
 
@@ -28,8 +31,13 @@ export class RemoteConsumer {
   private readonly client: RelayClient;
   private readonly place: Source & { readonly consumer: string };
   private readonly worker = randomUUID();
+  private readonly inbox: string | undefined;
+  /** Whether the receiver's database has failed. It may have come back without what was delivered before. */
+  private isDoubted = false;
 
-  constructor(client: RelayClient, { participant, topic }: Source, consumer: string) {
+  /** @param inbox as in `CarryOptions` */
+  constructor(client: RelayClient, { participant, topic }: Source, consumer: string, inbox?: string) {
+    this.inbox = inbox;
     this.client = client;
     this.place = { participant, topic, consumer };
   }
@@ -77,20 +85,31 @@ export class RemoteConsumer {
   }
 
   /** @returns false: the consumer is no longer where the relay believes @throws NemconError if it may not have committed */
-  advanceCursor(after: number, through: number): Promise<boolean> {
-    return this.commit({ take: { ...this.allLanes, after, through } });
+  async advanceCursor(after: number, through: number): Promise<boolean> {
+    const { isDoubted } = this;
+    // After a doubt this only waits for that database, and the next reservation delivers the messages again.
+    const take = { kind: "take", ...this.allLanes, after, through: isDoubted ? after : through } as const;
+    return (await this.take([take])) && !isDoubted;
   }
 
   /** @returns false: an operator has skipped the message @throws NemconError if it may not have committed */
   park(position: number, reason: string): Promise<boolean> {
-    return this.commit({ fail: { ...this.allLanes, after: 0, position, reason, attempts: 1 } }, "applied");
+    return this.submit([{ fail: { ...this.allLanes, after: 0, position, reason, attempts: 1 } }], "applied");
   }
 
-  /** Ends the retry of a parked message. @param reason null: it was accepted @throws NemconError as `park` does */
-  settleRetry(position: number, reason: string | null): Promise<boolean> {
+  /** Ends the retries of parked messages. @param reason null: they were accepted @throws NemconError as `park` does */
+  settleRetries(positions: readonly number[], reason: string | null): Promise<boolean> {
     const { topic, consumer } = this.place;
-    const state = reason === null ? "done" : "failed";
-    return this.commit({ parked: { topic, consumer, position, state, reason: reason ?? "" } }, "applied");
+    const places = positions.map((position) => ({ topic, consumer, position }));
+    if (reason !== null)
+      return this.submit(
+        places.map((each) => ({ parked: { ...each, state: "failed", reason } })),
+        "applied",
+      );
+    return this.take(
+      places.map((each) => ({ kind: "parked", ...each, state: "done", reason: "" })),
+      "applied",
+    );
   }
 
   /** If the request is lost, the reservation ends by itself. */
@@ -136,18 +155,44 @@ export class RemoteConsumer {
     return page as AllLanesPage;
   }
 
+  /** Only an interactive transaction gets receipts. */
+  private async take(
+    operations: readonly (TakeOperation | ParkedOperation)[],
+    answerWhen?: "applied",
+  ): Promise<boolean> {
+    const { inbox } = this;
+    if (inbox === undefined)
+      return this.submit(
+        operations.map((each) => (each.kind === "take" ? { take: each } : { parked: each })),
+        answerWhen,
+      );
+    const outcome = await this.client.transact(
+      (transaction) =>
+        portOf(transaction.on(this.place.participant)).sendAll(operations.map((each) => ({ ...each, inbox }))),
+      { timeoutMs: REQUEST_MS, attempts: 1 },
+    );
+    this.isDoubted ||= outcome.kind === "aborted" && outcome.reason === "RESOURCE_FAILED";
+    return hasCommitted(outcome);
+  }
+
   /** @param answerWhen "applied": every later read has to show the change */
-  private async commit(operation: Operation, answerWhen?: "applied"): Promise<boolean> {
-    const branches = [{ participant: this.place.participant, operations: [operation] }];
-    const outcome = await this.client.submit({ branches, timeoutMs: REQUEST_MS, ...(answerWhen && { answerWhen }) });
-    if (outcome.kind === "committed") return true;
-    if (outcome.kind !== "aborted") throw new NemconError("DEADLINE_EXCEEDED", "Its position may not be stored yet.");
-    if (outcome.reason === "CURSOR_MOVED" || outcome.reason === "STATEMENT_REFUSED") return false;
-    throw new NemconError("OPERATION_FAILED", `Its position can't be stored: ${outcome.reason}: ${outcome.detail}`);
+  private async submit(operations: readonly Operation[], answerWhen?: "applied"): Promise<boolean> {
+    const branches = [{ participant: this.place.participant, operations }];
+    return hasCommitted(
+      await this.client.submit({ branches, timeoutMs: REQUEST_MS, ...(answerWhen && { answerWhen }) }),
+    );
   }
 
   private async free(report: FailureReport | null): Promise<void> {
     const request = { ...this.place, worker: this.worker, busy: [], report };
     await this.client.messages.free({ leftMs: REQUEST_MS, signal: null }, request).catch(() => undefined);
   }
+}
+
+/** @returns false: the consumer has moved @throws NemconError if it may not have committed */
+function hasCommitted(outcome: Outcome): boolean {
+  if (outcome.kind === "committed") return true;
+  if (outcome.kind !== "aborted") throw new NemconError("DEADLINE_EXCEEDED", "Its position may not be stored yet.");
+  if (outcome.reason === "CURSOR_MOVED" || outcome.reason === "STATEMENT_REFUSED") return false;
+  throw new NemconError("OPERATION_FAILED", `Its position can't be stored: ${outcome.reason}: ${outcome.detail}`);
 }

@@ -14,6 +14,8 @@ export interface Target {
   readonly hidden: string | null;
   /** How many messages are delivered in one transaction. */
   readonly most: number;
+  /** Whether it knows a repeat only of the last parked message. Default: false. */
+  readonly retriesAlone?: boolean;
   /** Looks at the other system before the first message. */
   check(): Promise<Exclude<Answer, { readonly kind: "refused" }>>;
   /** A message that the other system has already may come again, for example after a crash. Never throws. */

@@ -118,6 +118,27 @@ test("a consumer that has taken everything gets another number of lanes", async 
   expect(answer).toMatchObject({ topics: [{ consumers: expect.arrayContaining([expect.objectContaining(archive)]) }] });
 });
 
+test("a rewind says first what comes again, from a position or from a time", async () => {
+  const rewind = (...more: string[]) =>
+    nemcon(["messages", "orders", "--at", "shop", "--coordinator", address, "--as", "archive", "--rewind", ...more]);
+  const behind = async () =>
+    JSON.stringify((await run("messages", "--at", "shop")).answer).match(/"archive".*?"behind":(\d+)/)![1];
+  expect(await rewind("4")).toMatchObject({
+    code: 64,
+    stderr: expect.stringMatching(/position 4,[^]*up to 2 messages/),
+  });
+  expect([(await rewind("now", "--yes")).code, await behind()]).toEqual([0, "1"]);
+  expect(await rewind("4", "--yes")).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("from the position 4,"),
+  });
+  await expect.poll(behind).toBe("2");
+  const { answer } = await run("messages", "orders", "--at", "shop", "--after", "1", "--limit", "1");
+  expect(await rewind((answer as { at: string }).at, "--yes")).toMatchObject({ code: 0 });
+  await expect.poll(behind).toBe("4");
+  expect(await rewind("2027-01-31 14:30")).toMatchObject({ code: 64, stderr: expect.stringContaining("its zone") });
+});
+
 test("more topics than a page has are all listed, the largest first", async () => {
   const names = Array.from({ length: 1_001 }, (_, at) => `many ${at}`);
   for (const some of [names.slice(0, 500), names.slice(500)]) {

@@ -4,6 +4,7 @@
  */
 
 import {
+  NO_PARKED_KEYS,
   ownTables,
   slotOf,
   type Columns,
@@ -69,6 +70,8 @@ export function storedTables(tables: SimulatedTables, ageMs: number, service: st
     keysDeletedTo: 0,
     lastLostNumber: 0,
     get: (table, key) => rowIn(tables, table, key),
+    // Only a coordinator's service sends receipts, and the simulator's clients enter below it.
+    fencesAt: () => [],
     ...messagesIn(() => tables),
     last: (topic) => tables.topics.get(topic)?.last ?? 0,
   };
@@ -88,7 +91,7 @@ function messagesIn(
     nextInLane: (lane, after) => later(lane, after)[0] ?? null,
     nextParked: (lane, after) => later(lane, after).find((position) => isParked(lane, position)) ?? null,
     // Only a store over a database holds a lane behind a parked message.
-    parkedKeys: () => new Map(),
+    parkedKeys: () => NO_PARKED_KEYS,
   };
 }
 

@@ -5,13 +5,19 @@
 
 import { randomUUID } from "node:crypto";
 import type { NemconError, Reason } from "../../../runtime/base/errors/index.ts";
-import { portIn, type MessageBatch, type StoredMessage } from "../../../runtime/base/values/index.ts";
+import {
+  portIn,
+  portOf,
+  type MessageBatch,
+  type ParkedOperation,
+  type StoredMessage,
+  type TakeOperation,
+} from "../../../runtime/base/values/index.ts";
 import { doubledMs, pauseMs } from "../../../runtime/base/timers/index.ts";
 import { runBatch, textOf, type BatchPorts, type BatchWork, type Handled } from "./batch.ts";
 import type { Coordinators } from "../connection/coordinators.ts";
 import { MessageStream } from "./message-stream.ts";
 import type { CallOptions, Transaction } from "../transaction.ts";
-import type { MessagingOperation } from "../values.ts";
 
 export interface ReceivedMessage<Body = unknown> {
   /** Its place in the topic, in the order of the commits. */
@@ -110,6 +116,9 @@ interface Progress extends Pick<HandlerBatch, "lane" | "lanes"> {
   delivered: number;
 }
 
+/** What a transaction does to the consumer. */
+type Taking = readonly (TakeOperation | ParkedOperation)[];
+
 const TIMEOUT_MS = 30_000;
 const AT_ONCE = 4;
 const ATTEMPTS = 10;
@@ -120,7 +129,12 @@ const LONGEST_PAUSE_MS = 30_000;
 const WARN_AFTER_MS = 3_000;
 
 /** Errors that end a consumer which has been served before. After others it waits: a node may come back. */
-const hopeless: ReadonlySet<Reason> = new Set<Reason>(["PARTICIPANT_RETIRED", "INVALID_REQUEST", "NOT_AVAILABLE"]);
+const hopeless: ReadonlySet<Reason> = new Set<Reason>([
+  "PARTICIPANT_RETIRED",
+  "INVALID_REQUEST",
+  "NOT_AVAILABLE",
+  "CONSUMER_STOPPED",
+]);
 
 export class Consumer<Body> {
   private readonly ports: ConsumerPorts;
@@ -193,8 +207,9 @@ export class Consumer<Body> {
     });
     const { topic, worker } = this;
     const holdMs = 2 * Math.max(this.timeoutMs, LONGEST_PAUSE_MS);
+    const parkedInBatches = portIn(this.options).retriesAlone !== true;
     this.stream = stream;
-    return stream.run({ participant, topic, consumer, lanes, limit: most, worker, holdMs }, atOnce);
+    return stream.run({ participant, topic, consumer, lanes, limit: most, worker, holdMs, parkedInBatches }, atOnce);
   }
 
   private async take(batch: MessageBatch): Promise<void> {
@@ -222,11 +237,15 @@ export class Consumer<Body> {
       const some = messages.slice(0, isOneByOne ? 1 : Math.min(this.size, this.largestSize));
       const last = some.at(-1)?.position ?? after;
       const through = some.length === messages.length ? batch.through : last;
-      const handled = await this.attempt(some, { take: { topic, consumer, lane, lanes, after, through } }, progress);
+      const handled = await this.attempt(
+        some,
+        [{ kind: "take", topic, consumer, lane, lanes, after, through }],
+        progress,
+      );
       if (handled.kind === "moved") return;
       if (handled.kind !== "taken" && progress.delivered > after) {
         const { delivered } = progress;
-        if (!(await this.record({ take: { topic, consumer, lane, lanes, after, through: delivered } }))) return;
+        if (!(await this.record([{ kind: "take", topic, consumer, lane, lanes, after, through: delivered }]))) return;
         after = delivered;
         messages = messages.filter(({ position }) => position > delivered);
         [isOneByOne, hasFailed, pauses] = [false, false, 0];
@@ -261,41 +280,53 @@ export class Consumer<Body> {
     }
   }
 
-  /** Handles a parked message. If it fails again it stays parked, with the new reason. */
-  private async tryAgain(batch: MessageBatch): Promise<void> {
-    const { topic, consumer, lane, lanes, through: position, messages } = batch;
-    const parked = { topic, consumer, position };
-    const done: MessagingOperation = { parked: { ...parked, state: "done" } };
+  /** Handles parked messages. One that fails again stays parked with the new reason, and the next read leaves out its key. */
+  private async tryAgain({ topic, consumer, lane, lanes, messages: all }: MessageBatch): Promise<void> {
+    const settling = (some: readonly StoredMessage[], state: "done" | "failed", reason = ""): Taking =>
+      some.map(({ position }) => ({ kind: "parked", topic, consumer, position, state, reason }));
     const progress: Progress = { lane, lanes, wasParked: true, delivered: 0 };
-    for (let pauses = 1; !this.stop.aborted; pauses += 1) {
-      const handled = await this.attempt(messages, done, progress);
-      if (handled.kind === "taken" || handled.kind === "moved") return;
-      if (progress.delivered > 0) return void (await this.record(done));
-      if (handled.kind === "failed")
-        return void (await this.record({ parked: { ...parked, state: "failed", reason: handled.reason } }));
-      await this.pause(pauseMs(pauses, handled.retryAfterMs, this.ports.time.random()));
+    let [messages, isOneByOne] = [all, false];
+    for (let pauses = 0; messages.length > 0 && !this.stop.aborted;) {
+      const some = messages.slice(0, isOneByOne ? 1 : Math.min(this.size, this.largestSize));
+      const handled = await this.attempt(some, settling(some, "done"), progress);
+      if (handled.kind === "moved") return;
+      const done = handled.kind === "taken" ? some : some.filter(({ position }) => position <= progress.delivered);
+      if (handled.kind !== "taken" && done.length > 0 && !(await this.record(settling(done, "done")))) return;
+      messages = messages.slice(done.length);
+      pauses = handled.kind === "again" ? pauses + 1 : 0;
+      if (handled.kind === "again") {
+        if (handled.isLate) this.size = Math.max(1, Math.floor(some.length / 4));
+        await this.pause(pauseMs(pauses, handled.retryAfterMs, this.ports.time.random()));
+      } else if (handled.kind === "taken") this.size *= 2;
+      else if (some.length > 1 && portIn(this.options).namesDelivered !== true) isOneByOne = true;
+      else if (done.length < some.length)
+        return void (await this.record(settling(messages.slice(0, 1), "failed", handled.reason)));
     }
   }
 
-  /** Commits an operation without the handler. A consumer that is stopping tries once. @returns whether it committed */
-  private async record(operation: MessagingOperation): Promise<boolean> {
+  /**
+   * Commits operations without the handler. A consumer that is stopping tries once. So does one with an inbox, whose
+   * database may go back during a wait.
+   *
+   * @returns whether it committed
+   */
+  private async record(taking: Taking): Promise<boolean> {
     for (let pauses = 1; ; pauses += 1) {
-      const handled = await this.transact(async (transaction) => {
-        await transaction.on(this.options.at).run(operation);
-      });
+      const handled = await this.transact((transaction) => this.move(transaction, taking));
       if (handled.kind !== "again") return handled.kind === "taken";
       await this.pause(pauseMs(pauses, handled.retryAfterMs, this.ports.time.random()));
-      if (this.stop.aborted) return false;
+      if (this.stop.aborted || portIn(this.options).inbox !== undefined) return false;
     }
   }
 
-  private async attempt(
-    messages: readonly StoredMessage[],
-    take: MessagingOperation,
-    progress: Progress,
-  ): Promise<Handled> {
+  private async move(transaction: Transaction, taking: Taking): Promise<void> {
+    const { inbox } = portIn(this.options);
+    await portOf(transaction.on(this.options.at)).sendAll(taking.map((each) => ({ ...each, ...(inbox && { inbox }) })));
+  }
+
+  private async attempt(messages: readonly StoredMessage[], taking: Taking, progress: Progress): Promise<Handled> {
     const { topic } = this;
-    const { at, as: consumer, onFailure = warnOf } = this.options;
+    const { as: consumer, onFailure = warnOf } = this.options;
     const { lane, lanes, wasParked } = progress;
     const left = (): readonly StoredMessage[] => messages.filter(({ position }) => position > progress.delivered);
     const delivered: HandlerBatch["delivered"] = ({ position }) => {
@@ -303,7 +334,7 @@ export class Consumer<Body> {
     };
     const handled = await this.transact(async (transaction, signal) => {
       // First of all: from then on no other worker can commit, and the handler may do what no transaction can undo.
-      await transaction.on(at).run(take);
+      await this.move(transaction, taking);
       const all = left().map((message) => messageFrom(message, this.ports.bodyOf(message.body) as Body, wasParked));
       if (all.length > 0) await this.handler(all, transaction, signal, { lane, lanes, delivered });
     }, this.handlerPorts);

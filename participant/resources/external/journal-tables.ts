@@ -4,8 +4,9 @@ import type Database from "better-sqlite3";
 import type { TransactionId } from "../../../protocols/index.ts";
 import { Durability } from "../../../runtime/engine/index.ts";
 import type { SqliteJournal } from "../../../runtime/journal/index.ts";
-import type { TableChange } from "../../tables/index.ts";
+import { RECEIPT_ROWS, receiptsBefore, UNKNOWN_POSITION, type TableChange } from "../../tables/index.ts";
 import { SqliteTables, type EndedBranch } from "../../tables/sqlite/tables.ts";
+import type { EarlierReceipt } from "./lost-receipts.ts";
 
 const TABLES = `
 CREATE TABLE IF NOT EXISTS nemcon_external (id INTEGER PRIMARY KEY CHECK (id = 1), generation INTEGER NOT NULL) STRICT;
@@ -15,7 +16,12 @@ CREATE TABLE IF NOT EXISTS nemcon_applied (id TEXT PRIMARY KEY) STRICT, WITHOUT 
 /** After so many new rows in nemcon_applied, the rows of branches that have ended are deleted. */
 const MOST_APPLIED = 1_000;
 
+/** Has the journal's row at which the last accepted copy of the database was refused. */
+const ACCEPTED = { at: "nemcon-database", lock: "accepted" };
+
 export class JournalTables {
+  /** Whether a receipt was stored since the generation has last risen. */
+  hasNewReceipts = false;
   /** Keys, messages, consumers and locks. */
   readonly own: SqliteTables;
   private readonly journal: SqliteJournal;
@@ -36,6 +42,7 @@ export class JournalTables {
   /** As `SqliteTables.apply`. @param open the branches that a restart may ask for */
   apply(ended: readonly EndedBranch[], open: () => readonly TransactionId[]): TableChange[] {
     const changed = this.own.apply(ended);
+    this.hasNewReceipts ||= receiptsBefore(changed).length > 0;
     const commits = ended.filter(({ changes }) => changes.length > 0);
     if (this.appliedCount >= MOST_APPLIED) {
       const sql = "DELETE FROM nemcon_applied WHERE id NOT IN (SELECT value FROM json_each(?))";
@@ -60,6 +67,25 @@ export class JournalTables {
   /** The journal's last durable row. */
   get sequence(): number {
     return this.journal.durableSequence;
+  }
+
+  get lastAccepted(): number {
+    return this.own.get("fences", ACCEPTED)?.token ?? 0;
+  }
+
+  /** Resolves when it is durable. @param receipts null: all become unknown */
+  async acceptCopy(refusedAt: number, receipts: readonly EarlierReceipt[] | null): Promise<void> {
+    const { database } = this.journal;
+    const put = database.prepare("INSERT OR REPLACE INTO nemcon_fences (at, lock, token) VALUES (?, ?, ?)");
+    const all = `UPDATE nemcon_fences SET token = ${UNKNOWN_POSITION}
+      WHERE (at, lock) IN (SELECT at, lock FROM ${RECEIPT_ROWS} WHERE home = '' AND field = 'position')`;
+    this.journal.transact(() => {
+      if (receipts === null) database.exec(all);
+      for (const { row, position } of receipts ?? []) put.run(row.at, row.lock, position);
+      put.run(ACCEPTED.at, ACCEPTED.lock, refusedAt);
+      return { entries: [], force: true };
+    });
+    await this.durability.reached();
   }
 
   /** Resolves when it is durable. */

@@ -51,7 +51,7 @@ const REPLAY_GAP =
 /** Writes the list into the log. @returns its summary, in sentences */
 export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions, copy: DatabaseCopy): string {
   const { sequence, marks, prepared } = copy;
-  const commits = [...commitsAfter(journal.rows(), sequence ?? 0)];
+  const commits = [...votesAfter(journal.rows(), sequence ?? 0).flatMap(commitOf)];
   const lost = commits.flatMap(({ parts = [], ...commit }): Commit[] => {
     const missing = parts.filter((id) => !marks.has(id) && !prepared.has(id));
     if (missing.length === 0) return [];
@@ -73,7 +73,7 @@ export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions,
       { alarm: "lost-commits", prepared: toCommit },
       "These transactions have committed, and the database holds them as prepared. Commit them there before you accept it: afterwards they may be rolled back.",
     );
-  const isCut = journal.size.firstSequence > (sequence ?? 0) + 1 || (isRestored && sequence === null);
+  const isCut = isBeyondJournal({ journal, isRestored }, copy);
   const { hasReplayGap = false } = copy;
   if (hasReplayGap) log.error({ alarm: "lost-commits" }, REPLAY_GAP);
   return [
@@ -84,6 +84,14 @@ export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions,
     ...(isUnsure ? ["It may have some of them, since it does not say how old it is."] : []),
     ...(isCut ? ["There may be more: the journal does not reach back far enough."] : []),
   ].join(" ");
+}
+
+/** Whether the copy may lack commits that the journal does not have. */
+export function isBeyondJournal(
+  { journal, isRestored }: Omit<LostCommitsOptions, "log">,
+  { sequence }: DatabaseCopy,
+): boolean {
+  return journal.size.firstSequence > (sequence ?? 0) + 1 || (isRestored && sequence === null);
 }
 
 /** The engine records a commit at most so long after the database has confirmed it, in milliseconds. */
@@ -125,7 +133,7 @@ function confirmedAfter(rows: Iterable<ReplayedRow>, after: number): { ids: stri
 }
 
 /** The ids under which the database has a branch and its parts. @param redo of its vote */
-function preparedIdsOf(transaction: TransactionId, redo: Uint8Array): string[] {
+export function preparedIdsOf(transaction: TransactionId, redo: Uint8Array): string[] {
   if (redo.length === 0) return [];
   const { branch, databaseRedo } = unpackBranch(transaction, redo);
   return branch.isInDatabase ? idsIn(transaction, redoOfDatabase(databaseRedo)) : [];
@@ -142,13 +150,18 @@ function idsIn(transaction: TransactionId, ofParts: Uint8Array): string[] {
   return ofParts.length === 0 ? [transaction] : partsIn(transaction, ofParts);
 }
 
-/** The branches with a part in the database whose commit the journal has recorded after this row. */
-function* commitsAfter(rows: Iterable<ReplayedRow>, after: number): Generator<Commit> {
+interface Vote {
+  readonly transaction: TransactionId;
+  readonly redo: Uint8Array;
+}
+
+/** The branches whose commit the journal has recorded after this row. */
+export function* votesAfter(rows: Iterable<ReplayedRow>, after: number): Generator<Vote> {
   const redos = new Map<TransactionId, Uint8Array | null>();
-  const end = (transaction: TransactionId, isListed: boolean): Commit[] => {
+  const end = (transaction: TransactionId, isListed: boolean): Vote[] => {
     const redo = redos.get(transaction) ?? null;
     redos.delete(transaction);
-    return isListed && redo !== null ? commitOf(transaction, redo) : [];
+    return isListed && redo !== null ? [{ transaction, redo }] : [];
   };
   for (const { sequence, entries } of rows)
     for (const entry of entries)
@@ -161,7 +174,8 @@ function* commitsAfter(rows: Iterable<ReplayedRow>, after: number): Generator<Co
       }
 }
 
-function commitOf(transaction: TransactionId, redo: Uint8Array): Commit[] {
+/** @returns nothing for a branch without a part in the database */
+function commitOf({ transaction, redo }: Vote): Commit[] {
   const { isInDatabase, isConvoy, changes } = unpackBranch(transaction, redo).branch;
   if (!isInDatabase) return [];
   const parts = preparedIdsOf(transaction, redo);

@@ -15,7 +15,10 @@ export interface ContinuityOptions {
   readonly owner: string;
   readonly service: string;
   readonly warn: (message: string) => void;
-  readonly journal: Pick<JournalTables, "generation" | "saveGeneration" | "sequence">;
+  readonly journal: Pick<JournalTables, "generation" | "saveGeneration" | "sequence"> &
+    Partial<Pick<JournalTables, "hasNewReceipts" | "lastAccepted">>;
+  /** An operator has accepted a copy that was refused at this row of the journal. Nothing is served before this resolves. */
+  readonly onAccepted?: (refusedAt: number, copy: DatabaseCopy) => Promise<void>;
   /** The branches and parts whose commit the database has confirmed after this row of the journal. Default: none. */
   readonly confirmedAfter?: (sequence: number) => Promise<readonly string[]>;
   /** One of them was prepared again, and has been committed again. */
@@ -70,6 +73,8 @@ export class Continuity {
   private unproven: readonly string[] = [];
   /** Whether a replay of the server's log has left a branch out; null: not known since the server may have changed. */
   private hasReplayGap: boolean | null = false;
+  /** Whether an operator may have accepted a copy that this process has not refused. */
+  private isNewSession = true;
   /** The older copy that is refused, by its generation, and the summary of what it lacks; null: none is. */
   private refused: { readonly generation: number; readonly summary: string } | null = null;
 
@@ -82,6 +87,7 @@ export class Continuity {
     const { owner, confirmedAfter } = this.options;
     this.unproven = [];
     this.hasReplayGap = null;
+    this.isNewSession = true;
     await this.compare(run);
     if (confirmedAfter === undefined) return;
     const whole = await this.numberOf(run, sequenceRow(owner));
@@ -106,6 +112,7 @@ export class Continuity {
     this.hasReplayGap ??= await unlessLocked(server.replayGaps?.hasGap(run) ?? Promise.resolve(false));
     if (this.hasReplayGap === true && (theirs === ours || theirs === ours + 1)) theirs = await this.setBack(run);
     if (theirs !== ours) this.mustAdvance = true;
+    if (theirs >= ours && (this.isReplaced || this.isNewSession)) await this.noteAcceptance(run);
     this.noteReplaced(theirs < ours);
     if (theirs >= ours) this.refused = null;
     if (theirs === ours || theirs === ours + 1) return;
@@ -128,6 +135,7 @@ export class Continuity {
     const { server, owner, journal } = this.options;
     if (this.unproven.length > 0) throw new Error(`${server.tables.marks} has not been compared with the journal yet.`);
     const { sequence } = journal;
+    journal.hasNewReceipts = false;
     const next = journal.generation + 1;
     await this.saveNumber(run, announcedRow(owner), next);
     const where = `owner = '${owner}' AND generation IN (${next - 1}, ${next})`;
@@ -155,6 +163,24 @@ export class Continuity {
   agreesWith(generation: number): boolean {
     const isProven = this.unproven.length === 0 && this.hasReplayGap === false;
     return generation === this.options.journal.generation && isProven && !this.isReplaced;
+  }
+
+  /** Only a copy that was refused has the row of its report, and the right database may have come back in its place. */
+  private async noteAcceptance(run: RunStatements): Promise<void> {
+    const { owner, journal, onAccepted } = this.options;
+    const refusedAt = (await this.numberOf(run, reportedRow(owner))) ?? 0;
+    if (onAccepted !== undefined && refusedAt > (journal.lastAccepted ?? 0))
+      await onAccepted(refusedAt, await this.copyIn(run));
+    this.isNewSession = false;
+  }
+
+  private async copyIn(run: RunStatements): Promise<DatabaseCopy> {
+    const { owner } = this.options;
+    // In this order, a branch that somebody commits meanwhile is in one of the two.
+    const [prepared, marks] = [await this.preparedOf(run, owner), await this.marksOf(run, owner)];
+    const sequence = await this.numberOf(run, sequenceRow(owner));
+    const inherited = sequence === null ? await this.lostOfExpected(run) : [];
+    return { sequence, marks, prepared, inherited, ...(this.hasReplayGap && { hasReplayGap: true }) };
   }
 
   private noteReplaced(isReplaced: boolean): void {
@@ -205,17 +231,7 @@ export class Continuity {
     const { owner, journal, listLost } = this.options;
     if (this.refused?.generation === generation) return this.refused.summary;
     try {
-      // In this order, a branch that somebody commits meanwhile is in one of the two.
-      const [prepared, marks] = [await this.preparedOf(run, owner), await this.marksOf(run, owner)];
-      const sequence = await this.numberOf(run, sequenceRow(owner));
-      const inherited = sequence === null ? await this.lostOfExpected(run) : [];
-      const summary = listLost({
-        sequence,
-        marks,
-        prepared,
-        inherited,
-        ...(this.hasReplayGap && { hasReplayGap: true }),
-      });
+      const summary = listLost(await this.copyIn(run));
       await this.saveNumber(run, reportedRow(owner), journal.sequence);
       this.refused = { generation, summary };
       return summary;

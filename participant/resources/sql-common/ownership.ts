@@ -62,7 +62,7 @@ export class Ownership {
 
   /** Whether the generation has to rise even if nothing has committed. */
   get mustAdvance(): boolean {
-    return this.continuity.mustAdvance;
+    return this.continuity.mustAdvance || this.options.journal.hasNewReceipts === true;
   }
 
   /** Why a server that answers is not used; empty: it is used, or does not answer. */

@@ -12,7 +12,6 @@ import {
 import {
   columnsOf,
   definitionsOf,
-  MESSAGE_BYTES,
   MessageOrder,
   NAME_BYTES,
   sizeOfMessage,
@@ -26,10 +25,9 @@ import {
   type ValuesOf,
 } from "../index.ts";
 import { type KeyRow, SqliteKeys } from "./keys.ts";
-import { SqliteParkedKeys } from "./parked-keys.ts";
+import { SqliteParked } from "./parked.ts";
 import { quoteName } from "../../sql/tokens.ts";
 import { SqliteTopics, TOPIC_TABLES } from "./topics.ts";
-import { RESTORED_REASON } from "./waiting.ts";
 
 interface Statements {
   readonly get: Database.Statement;
@@ -70,7 +68,7 @@ export class SqliteTables implements StoredTables {
   private readonly database: Database.Database;
   readonly topics: SqliteTopics;
   readonly keys: SqliteKeys;
-  private readonly keysOfParked: SqliteParkedKeys;
+  private readonly ofParked: SqliteParked;
   readonly order = new MessageOrder();
   private readonly statements = new Map<OwnTableName, Statements>();
   private readonly nowMs: () => number;
@@ -90,7 +88,7 @@ export class SqliteTables implements StoredTables {
     this.startedMs = nowMs();
     this.topics = new SqliteTopics(database);
     this.keys = new SqliteKeys(database);
-    this.keysOfParked = new SqliteParkedKeys(database);
+    this.ofParked = new SqliteParked(database);
     this.load();
   }
 
@@ -158,15 +156,19 @@ export class SqliteTables implements StoredTables {
     return this.database.prepare<[number], KeyOf<"consumers"> & { kept: number; parked: number }>(sql).all(most);
   }
 
-  toTryAgain(topic: string, consumer: string): number[] {
-    const sql = "SELECT position FROM main.nemcon_parked WHERE topic = ? AND consumer = ? AND again = 1";
-    return this.database.prepare<[string, string], number>(sql).pluck().all(topic, consumer);
+  /** The parked messages that are to be tried again. */
+  toTryAgain(topic: string, consumer: string): [position: number, key: string][] {
+    const sql = "SELECT position, key FROM main.nemcon_parked WHERE topic = ? AND consumer = ? AND again = 1";
+    return this.database.prepare<[string, string], [number, string]>(sql).raw().all(topic, consumer);
   }
 
-  /** The first position that a restore has parked, and no operator has dealt with; null: there is none. */
   firstRestored(topic: string): number | null {
-    const sql = "SELECT min(position) FROM main.nemcon_parked WHERE topic = ? AND reason = ?";
-    return this.database.prepare<[string, string], number | null>(sql).pluck().get(topic, RESTORED_REASON) ?? null;
+    return this.ofParked.firstRestored(topic);
+  }
+
+  fencesAt(at: string): ReturnType<StoredTables["fencesAt"]> {
+    const sql = "SELECT lock, token FROM main.nemcon_fences WHERE at = ?";
+    return this.database.prepare<[string], { lock: string; token: number }>(sql).all(at);
   }
 
   /** A page of the messages that consumers could not handle. @param consumer empty: of all consumers */
@@ -186,10 +188,9 @@ export class SqliteTables implements StoredTables {
     return page;
   }
 
-  /** The bytes of all parked messages. Reads the whole table. */
+  /** The bytes of all parked messages. */
   parkedBytes(): number {
-    const sql = `SELECT total(octet_length(key) + octet_length(body) + ${MESSAGE_BYTES}) FROM main.nemcon_parked`;
-    return this.database.prepare<[], number>(sql).pluck().get() ?? 0;
+    return this.ofParked.bytes;
   }
 
   /** The bytes of all names of topics, consumers and locks, as `sizeOfName` counts them. Reads their whole tables. */
@@ -251,7 +252,7 @@ export class SqliteTables implements StoredTables {
   }
 
   parkedKeys(consumer: KeyOf<"consumers">): ParkedKeys {
-    return this.keysOfParked.of(consumer);
+    return this.ofParked.keysOf(consumer);
   }
 
   /**
@@ -288,14 +289,14 @@ export class SqliteTables implements StoredTables {
   /** The journal's transaction has not committed, and may be repeated. */
   rolledBack(): void {
     this.keys.rolledBack();
-    this.keysOfParked.clear();
+    this.ofParked.clear();
     this.order.rolledBack();
   }
 
   private write(change: Exclude<TableChange, { readonly table: "messages" }>): void {
     const { put, remove } = this.of(change.table);
     const key = Object.values(change.key);
-    if (change.table === "parked") this.keysOfParked.noteChange(change.key, change.values);
+    if (change.table === "parked") this.ofParked.noteChange(change.key, this.get("parked", change.key), change.values);
     if (change.values === null) remove.run(...key);
     else put.run(...key, ...this.valuesAtCommit(change.table, change.values));
     if (change.table === "consumers" && change.values === null) this.removeParked(change.key);
@@ -310,7 +311,7 @@ export class SqliteTables implements StoredTables {
 
   private removeParked({ topic, consumer }: KeyOf<"consumers">): void {
     this.database.prepare("DELETE FROM main.nemcon_parked WHERE topic = ? AND consumer = ?").run(topic, consumer);
-    this.keysOfParked.clear();
+    this.ofParked.clear();
   }
 
   private of(table: OwnTableName): Statements {
@@ -357,14 +358,16 @@ function definitionOf(name: OwnTableName): string {
  * through that may have been given out before.
  *
  * @param restoredMs when the copy is restored, later than any copy before it; in milliseconds since 1970
+ * @returns the last position that may have been used
  */
-export function skipWhatWasUsed(database: Database.Database, restoredMs: number): void {
+export function skipWhatWasUsed(database: Database.Database, restoredMs: number): number {
   new SqliteTables(database, () => 0, "").create();
   const last = restoredMs * NUMBERS_PER_MS;
   database.prepare("UPDATE main.nemcon_topics SET last = max(last, ?)").run(last);
   database
     .prepare("UPDATE main.nemcon_state SET keys_deleted_to = max(keys_deleted_to, ?), last_lost_number = ?")
     .run(restoredMs, last);
+  return last;
 }
 
 /** More tokens of one lock, or messages of one topic, than there can be in a millisecond. */

@@ -124,8 +124,8 @@ export function operationToProto(operation: BranchOperation): proto.Operation {
       return { message };
     }
     case "take": {
-      const { kind: _, after, through, ...from } = operation;
-      return { take: { from, after, through } };
+      const { kind: _, after, through, inbox, ...from } = operation;
+      return { take: { from, after, through, ...(inbox && { inbox }) } };
     }
     case "fail": {
       const { kind: _, after, position, reason, attempts, ...from } = operation;
@@ -139,6 +139,12 @@ export function operationToProto(operation: BranchOperation): proto.Operation {
       const { kind: _, ...forget } = operation;
       return { forget };
     }
+    case "rewind": {
+      const { kind: _, ...rewind } = operation;
+      return { rewind };
+    }
+    case "receipt":
+      throw new NemconError("INVALID_REQUEST", "Only a coordinator sends receipts.");
     case "lease": {
       const { kind: _, ...lease } = operation;
       return { lease };
@@ -182,7 +188,7 @@ export function operationsFromProto(
     if (known !== null) return known;
     throw new NemconError(
       "INVALID_REQUEST",
-      `Operation ${index + 1} of ${participant} is of no known kind: this version runs sql, call, message, take, fail, parked, forget, lease, fence and ticket.`,
+      `Operation ${index + 1} of ${participant} is of no known kind: this version runs sql, call, message, take, fail, parked, forget, rewind, lease, fence and ticket.`,
     );
   });
 }
@@ -197,19 +203,26 @@ export function queryFromProto(sql: proto.SqlOperation__Output, native: string):
 }
 
 function operationFromProto(operation: proto.Operation__Output): BranchOperation | null {
-  const { sql, call, message, take, fail, parked, forget, lease, fence, ticket } = operation;
+  const { sql, call, message, take, fail, parked, forget, rewind, lease, fence, ticket } = operation;
   if (sql) return sqlFromProto(sql);
   if (call) return { kind: "call", name: call.name, arguments: namedFromProto(call.arguments) };
   if (message) {
     const { topic, key, body, delayMs } = message;
     return { kind: "message", topic, key, body, delayMs: Number(delayMs) };
   }
-  if (take) return { kind: "take", ...laneFrom(take.from), after: Number(take.after), through: Number(take.through) };
+  if (take) {
+    const { from, after, through, inbox } = take;
+    return { kind: "take", ...laneFrom(from), after: Number(after), through: Number(through), ...(inbox && { inbox }) };
+  }
   if (fail) {
     const { from, after, position, reason, attempts } = fail;
     return { kind: "fail", ...laneFrom(from), after: Number(after), position: Number(position), reason, attempts };
   }
-  if (parked) return { kind: "parked", ...parked, position: Number(parked.position), state: fateFrom(parked.state) };
+  if (parked) {
+    const { position, state, inbox, ...rest } = parked;
+    return { kind: "parked", ...rest, position: Number(position), state: fateFrom(state), ...(inbox && { inbox }) };
+  }
+  if (rewind) return { kind: "rewind", ...rewind, after: Number(rewind.after) };
   if (forget) return { kind: "forget", ...forget };
   if (lease) return { kind: "lease", ...lease, keepMs: Number(lease.keepMs), token: Number(lease.token) };
   if (fence) return { kind: "fence", ...fence, token: Number(fence.token) };

@@ -41,6 +41,14 @@ const table = {
     exit: exit.failed,
     retryable: false,
   },
+  CONSUMER_STOPPED: {
+    meaning:
+      "A database has gone back, and lacks the effects of messages that nemcon can't deliver again by itself. The consumer gets no further messages.",
+    remedy: "Repair the effects that the error names, and run its `nemcon messages --rewind`. Then start the workers.",
+    code: code.failedPrecondition,
+    exit: exit.failed,
+    retryable: false,
+  },
   PARTICIPANT_RETIRED: {
     meaning:
       "An operator retired the participant permanently (`nemcon operator retire`). New transactions that name the participant are refused, and so is the participant itself if it comes back.",

@@ -39,6 +39,8 @@ export interface MessagesRequest {
    * `after` 0, and renews that reservation by each later request.
    */
   readonly allLanes?: boolean;
+  /** Whether a batch may have several parked messages, which the worker then settles one by one or together. */
+  readonly parkedInBatches?: boolean;
 }
 
 /** Messages of one lane, in their order. `take` with the same lane, `after` and `through` moves the consumer past them. */
@@ -50,8 +52,8 @@ export interface MessageBatch extends ConsumerLane {
   /** How often the first of them could not be handled. */
   readonly failures: number;
   /**
-   * The message was parked, and is to be tried again: the operation `parked` says what became of it, not `take`. Its lane
-   * is one past the others.
+   * The messages were parked, and are to be tried again: the operation `parked` says what became of each, not `take`. Their
+   * lane is one past the others.
    */
   readonly isParked: boolean;
   /**
@@ -72,6 +74,27 @@ export interface MessageBatch extends ConsumerLane {
     /** Whether another worker waits for the consumer. */
     readonly isAwaited: boolean;
   };
+}
+
+/** Whose receipts a participant is asked for (participant/tables/receipts.ts). */
+export interface ReceiptsRequest extends Pick<MessagesRequest, "topic" | "consumer"> {
+  /** The participant with the topic; empty: the one that is asked, which names the receipts that it has noted. */
+  readonly sender: string;
+}
+
+export interface Receipt {
+  /** Empty: the participant that is asked. */
+  readonly home: string;
+  readonly lane: number;
+  readonly position: number;
+}
+
+/** The field of a message's body that gives it a lasting identity (docs/use/outbox.md#the-inbox). */
+export const MESSAGE_ID = "nemconId";
+
+/** @returns undefined: the body names no id */
+export function idIn(body: unknown): unknown {
+  return typeof body === "object" && body !== null ? (body as Record<string, unknown>)[MESSAGE_ID] : undefined;
 }
 
 export interface TopicStatus {

@@ -5,7 +5,8 @@
  * parameters. A value's tag is 0 NULL, 1 INTEGER or 2 REAL (8 bytes, little-endian), 3 TEXT or 4 BLOB. Version 5 adds 5
  * decimal, 6 timestamp, 7 JSON, 8 array and, within arrays, 9 boolean. Its notes follow the operations or results
  * (`runtime/base/values/notes.ts`): version 4 skips them, and they are no part of a request's hash. Version 6 adds the
- * heading of a convoy with keys, and version 8 the heading `closing` and a ticket's act `await`. None of them is stored.
+ * heading of a convoy with keys, and version 8 the heading `closing` and a ticket's act `await`. Version 9 adds the
+ * operations `rewind` and `receipt`. None of them is stored.
  */
 
 import { numbered, Reader, UnreadableBytes, Writer } from "../packing/index.ts";
@@ -19,6 +20,7 @@ import {
   type OperationResult,
   type ParameterValue,
   type ParkedOperation,
+  type ReceiptOperation,
   type SqlOperation,
   type SqlValue,
   type TicketOperation,
@@ -28,8 +30,8 @@ import {
 /**
  * The version of the encoding that every node reads, as messages of the public API name it. Packing 5 adds the notes,
  * which a reader of 4 skips, and the tags of `typedTags` and of tickets, for which it refuses the work. Packing 6 adds
- * `KEYED_CONVOY`, packing 7 the note of a native statement, and packing 8 what only a participant gets that has said that it
- * awaits closing parts (docs/internals/formats.md).
+ * `KEYED_CONVOY`, packing 7 the note of a native statement, packing 8 what only a participant gets that has said that it
+ * awaits closing parts, and packing 9 two operations on consumers (docs/internals/formats.md).
  */
 export const PACKING = 4;
 
@@ -115,9 +117,14 @@ const operations = {
   forget: 7,
   call: 8,
   ticket: 9,
+  rewind: 10,
+  receipt: 11,
 } as const;
 
 const ticketActs = numbered<TicketOperation["act"]>({ give: 1, release: 2, fail: 3, await: 4 });
+
+const receiptActs = numbered<ReceiptOperation["act"]>({ keep: 1, note: 2, settle: 3 });
+const receiptEffects = numbered<ReceiptOperation["effects"]>({ alone: 1, shared: 2, inbox: 3 });
 
 const fates = { again: 1, done: 2, failed: 3 } as const;
 
@@ -226,6 +233,14 @@ function writeOperation(operation: BranchOperation): void {
       return;
     case "forget":
       out.text(operation.topic).text(operation.consumer);
+      return;
+    case "rewind":
+      out.text(operation.topic).text(operation.consumer).varint(operation.after);
+      return;
+    case "receipt":
+      out.byte(receiptActs.code[operation.act]).byte(receiptEffects.code[operation.effects]);
+      out.text(operation.other).text(operation.topic).text(operation.consumer).varint(operation.lane);
+      out.varint(operation.after).varint(operation.through).varint(operation.found);
       return;
     case "lease":
       out.text(operation.lock).text(operation.holder).varint(operation.keepMs).varint(operation.token);
@@ -369,6 +384,13 @@ function readOperation(from: Reader): BranchOperation {
     }
     case operations.forget:
       return { kind: "forget", topic: from.text(), consumer: from.text() };
+    case operations.rewind:
+      return { kind: "rewind", topic: from.text(), consumer: from.text(), after: from.varint() };
+    case operations.receipt: {
+      const how = { act: receiptActs.name(from.byte()), effects: receiptEffects.name(from.byte()) };
+      const where = { other: from.text(), topic: from.text(), consumer: from.text(), lane: from.varint() };
+      return { kind: "receipt", ...how, ...where, after: from.varint(), through: from.varint(), found: from.varint() };
+    }
     case operations.lease:
       return { kind: "lease", lock: from.text(), holder: from.text(), keepMs: from.varint(), token: from.varint() };
     case operations.fence:

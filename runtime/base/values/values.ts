@@ -67,6 +67,8 @@ export interface TakeOperation extends ConsumerLane {
   readonly after: number;
   /** The position of the last message that this transaction handles. */
   readonly through: number;
+  /** The participant whose application gets the messages, and knows repeats by its inbox. Only the coordinator reads it. */
+  readonly inbox?: string;
 }
 
 /** Notes that the message after `after` could not be handled. After `attempts` failures it is parked, and others go on. */
@@ -80,7 +82,7 @@ export interface FailOperation extends ConsumerLane {
 }
 
 /** Says what becomes of a parked message. */
-export interface ParkedOperation extends Pick<ConsumerLane, "topic" | "consumer"> {
+export interface ParkedOperation extends Pick<TakeOperation, "topic" | "consumer" | "inbox"> {
   readonly kind: "parked";
   readonly position: number;
   /** again: a worker gets it once more. done: it was handled, or is dropped. failed: it stays parked, with `reason`. */
@@ -92,6 +94,31 @@ export interface ParkedOperation extends Pick<ConsumerLane, "topic" | "consumer"
 export interface ForgetOperation extends Pick<ConsumerLane, "topic" | "consumer"> {
   readonly kind: "forget";
 }
+
+/** Takes a consumer back, so that it gets the messages after this position again. Cursors before it stay. */
+export interface RewindOperation extends Pick<ConsumerLane, "topic" | "consumer"> {
+  readonly kind: "rewind";
+  readonly after: number;
+}
+
+/** Only a coordinator sends it, for a batch of a consumer (participant/tables/receipts.ts). */
+export interface ReceiptOperation extends Pick<TakeOperation, "topic" | "consumer" | "lane" | "after" | "through"> {
+  readonly kind: "receipt";
+  /**
+   * keep: a home stores the receipt, unless `through` is 0, and returns the one before. note: the sender stores it, if the
+   * home has lost none. settle: the sender takes the lane to where the home is.
+   */
+  readonly act: "keep" | "note" | "settle";
+  /** For `keep` the sender, and otherwise the home. */
+  readonly other: string;
+  /** What `keep` has returned. */
+  readonly found: number;
+  /** alone: the batch has worked only at this home. shared: also elsewhere. inbox: the home knows repeats. */
+  readonly effects: "alone" | "shared" | "inbox";
+}
+
+/** In place of a lane's number, in the receipts of messages that were parked. */
+export const RETRIES_LANE = 65_534;
 
 /**
  * In place of a lane's number. `take` then moves each cursor that lies between `after` and `through`, and `fail` parks its
@@ -154,6 +181,8 @@ export type TableOperation =
   | FailOperation
   | ParkedOperation
   | ForgetOperation
+  | RewindOperation
+  | ReceiptOperation
   | LeaseOperation
   | FenceOperation
   | TicketOperation;

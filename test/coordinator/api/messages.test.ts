@@ -34,7 +34,9 @@ function readAfter(reason: AbortReason) {
     },
   };
   const caller = { leftMs: Number.POSITIVE_INFINITY, signal: null };
-  return stage.settled(new LocalMessages(options as unknown as MessagesOptions).read(caller, request));
+  return stage.settled(
+    new LocalMessages(options as unknown as MessagesOptions, { compare: async () => {} }).read(caller, request),
+  );
 }
 
 test.each<AbortReason>(["CURSOR_MOVED", "CONFLICT"])(

@@ -237,6 +237,15 @@ describe("a restored journal", () => {
     expect({ ids: outbox.ids(), sent: outbox.sent() }).toEqual({ ids, sent });
   });
 
+  test("sends the rows that their consumers would know, and parks the others", async () => {
+    const outbox = await started();
+    await outbox.stop();
+    for (const body of [1, 22, 3]) outbox.insert(body);
+    settleOutbox(outbox.bench.journal, "park");
+    await outbox.steps(2);
+    expect({ ids: outbox.ids(), sent: outbox.sent() }).toEqual({ ids: [-3, -1], sent: [22] });
+  });
+
   test("keeps a restore that was noted before any mover had registered", async () => {
     const outbox = new Outbox();
     outbox.commit([outbox.restores.noting()]);

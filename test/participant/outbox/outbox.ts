@@ -118,6 +118,7 @@ export class Outbox {
         this.batches.push(statements.length);
         this.afterCommit();
       },
+      isRepeatable: ({ body }) => body === "22",
       isUp: () => {
         this.turns += 1;
         if (this.turns > MOST_TURNS) mover.close();

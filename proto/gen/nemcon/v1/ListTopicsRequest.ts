@@ -7,6 +7,8 @@ export interface ListTopicsRequest {
   'topic'?: (string);
   'pageSize'?: (number);
   'afterTopic'?: (string);
+  'receiptsOf'?: (string);
+  'sender'?: (string);
 }
 
 export interface ListTopicsRequest__Output {
@@ -14,4 +16,6 @@ export interface ListTopicsRequest__Output {
   'topic': (string);
   'pageSize': (number);
   'afterTopic': (string);
+  'receiptsOf': (string);
+  'sender': (string);
 }

@@ -2,11 +2,14 @@
 // Original file: proto/nemcon/v1/messages.proto
 
 import type { Topic as _nemcon_v1_Topic, Topic__Output as _nemcon_v1_Topic__Output } from '../../nemcon/v1/Topic.ts';
+import type { Receipt as _nemcon_v1_Receipt, Receipt__Output as _nemcon_v1_Receipt__Output } from '../../nemcon/v1/Receipt.ts';
 
 export interface ListTopicsResponse {
   'topics'?: (_nemcon_v1_Topic)[];
+  'receipts'?: (_nemcon_v1_Receipt)[];
 }
 
 export interface ListTopicsResponse__Output {
   'topics': (_nemcon_v1_Topic__Output)[];
+  'receipts': (_nemcon_v1_Receipt__Output)[];
 }

@@ -11,6 +11,7 @@ import type { ParkedOperation as _nemcon_v1_ParkedOperation, ParkedOperation__Ou
 import type { ForgetOperation as _nemcon_v1_ForgetOperation, ForgetOperation__Output as _nemcon_v1_ForgetOperation__Output } from '../../nemcon/v1/ForgetOperation.ts';
 import type { CallOperation as _nemcon_v1_CallOperation, CallOperation__Output as _nemcon_v1_CallOperation__Output } from '../../nemcon/v1/CallOperation.ts';
 import type { TicketOperation as _nemcon_v1_TicketOperation, TicketOperation__Output as _nemcon_v1_TicketOperation__Output } from '../../nemcon/v1/TicketOperation.ts';
+import type { RewindOperation as _nemcon_v1_RewindOperation, RewindOperation__Output as _nemcon_v1_RewindOperation__Output } from '../../nemcon/v1/RewindOperation.ts';
 
 export interface Operation {
   'sql'?: (_nemcon_v1_SqlOperation | null);
@@ -23,7 +24,8 @@ export interface Operation {
   'forget'?: (_nemcon_v1_ForgetOperation | null);
   'call'?: (_nemcon_v1_CallOperation | null);
   'ticket'?: (_nemcon_v1_TicketOperation | null);
-  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call"|"ticket";
+  'rewind'?: (_nemcon_v1_RewindOperation | null);
+  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call"|"ticket"|"rewind";
 }
 
 export interface Operation__Output {
@@ -37,5 +39,6 @@ export interface Operation__Output {
   'forget'?: (_nemcon_v1_ForgetOperation__Output | null);
   'call'?: (_nemcon_v1_CallOperation__Output | null);
   'ticket'?: (_nemcon_v1_TicketOperation__Output | null);
-  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call"|"ticket";
+  'rewind'?: (_nemcon_v1_RewindOperation__Output | null);
+  'kind'?: "sql"|"message"|"take"|"fail"|"lease"|"fence"|"parked"|"forget"|"call"|"ticket"|"rewind";
 }

@@ -9,6 +9,7 @@ export interface ParkedOperation {
   'position'?: (number | string | Long);
   'state'?: (string);
   'reason'?: (string);
+  'inbox'?: (string);
 }
 
 export interface ParkedOperation__Output {
@@ -17,4 +18,5 @@ export interface ParkedOperation__Output {
   'position': (string);
   'state': (string);
   'reason': (string);
+  'inbox': (string);
 }

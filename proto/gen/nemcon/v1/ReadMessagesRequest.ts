@@ -15,6 +15,7 @@ export interface ReadMessagesRequest {
   'holdMs'?: (number);
   'busy'?: (number)[];
   'allLanes'?: (boolean);
+  'parkedInBatches'?: (boolean);
 }
 
 export interface ReadMessagesRequest__Output {
@@ -29,4 +30,5 @@ export interface ReadMessagesRequest__Output {
   'holdMs': (number);
   'busy': (number)[];
   'allLanes': (boolean);
+  'parkedInBatches': (boolean);
 }

@@ -8,10 +8,12 @@ export interface TakeOperation {
   'from'?: (_nemcon_v1_ConsumerLane | null);
   'after'?: (number | string | Long);
   'through'?: (number | string | Long);
+  'inbox'?: (string);
 }
 
 export interface TakeOperation__Output {
   'from': (_nemcon_v1_ConsumerLane__Output | null);
   'after': (string);
   'through': (string);
+  'inbox': (string);
 }

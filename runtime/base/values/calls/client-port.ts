@@ -7,7 +7,7 @@ import { channel } from "node:diagnostics_channel";
 import type { CallAnswer } from "./answers.ts";
 import type { CallProgress } from "./header.ts";
 import type { RequestOrigin } from "./origin.ts";
-import type { MessageOperation } from "../values.ts";
+import type { MessageOperation, TableOperation } from "../values.ts";
 
 export interface TransactRun {
   readonly transactionId: string;
@@ -44,6 +44,12 @@ export interface OptionsPort {
   readonly defaultKeyAt?: string;
   /** For `consume`: runs the handler's transactions in place of the client, whose `BatchPorts` has the exact type. */
   readonly batchTransact?: (work: never, options: never) => Promise<unknown>;
+  /** For `consume`: as in `TakeOperation`. */
+  readonly inbox?: string | undefined;
+  /** For `consume`: whether each parked message is a batch of its own. Default: false. */
+  readonly retriesAlone?: boolean;
+  /** For `consume`: whether the handler names each delivered message, so that a failure is that of the next one. */
+  readonly namesDelivered?: boolean;
 }
 
 /** Only a plain object is copied, since an instance of a class would lose its getters. */
@@ -75,8 +81,8 @@ export interface BranchPort {
   ): Promise<Answer | null>;
   /** Lets the transaction commit without this ticket. If a service has joined with it, that part still counts. */
   returnTicket(ticket: string): Promise<void>;
-  /** Sends the messages that a request has kept. They take one round trip, and fail together. */
-  sendAll(messages: readonly MessageOperation[]): Promise<unknown>;
+  /** The operations take one round trip, and fail together. */
+  sendAll(operations: readonly TableOperation[]): Promise<unknown>;
 }
 
 export function portOf(branch: object): BranchPort {

@@ -73,8 +73,8 @@ test("a subscription outlasts a reload and ends before the application, and a re
   expect(await terminal.run("cat log")).not.toContain("gave no answer");
 
   await send(4);
-  const restored = await terminal.run("nemcon operator restore app.db --reason test --yes --waiting-messages park");
-  expect(restored).toContain("the next start parks them");
+  const restored = await terminal.run("nemcon operator restore app.db --reason test --yes");
+  expect(restored).toContain("the next start parks those");
   await terminal.run(`: > heard; ${start}`);
   await terminal.until("sqlite3 app.db 'SELECT min(id), count(*) FILTER (WHERE id > 0) FROM outbox'", "-4|0");
   expect(await terminal.run("nemcon doctor --database app.db --outbox outbox")).toMatch(

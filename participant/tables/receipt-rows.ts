@@ -1,0 +1,44 @@
+/**
+ * Where receipts are stored (receipts.ts): each number is a row of the table of fences, as the outbox's count of restores
+ * is. So they need no new format of tables or votes, and a participant can go back to a release that ignores them.
+ */
+
+import type { ReceiptsRequest } from "../../runtime/base/values/index.ts";
+import type { KeyOf, TableChange } from "./tables.ts";
+
+export type ReceiptField = "position" | "before" | "needed" | "resume" | "inbox";
+
+/** Begins the column `at`. It is no participant's name, since it has a space. */
+const RECEIPTS = "nemcon-receipts ";
+
+/** The receipt of a home that has gone back, and does not know how far. */
+export const UNKNOWN_POSITION = Number.MAX_SAFE_INTEGER;
+
+export function receiptsPlace({ sender, topic, consumer }: ReceiptsRequest): string {
+  return RECEIPTS + JSON.stringify([sender, topic, consumer]);
+}
+
+/** @param home empty in a home's own rows */
+export function receiptKey(of: ReceiptsRequest, home: string, lane: number, field: ReceiptField): KeyOf<"fences"> {
+  return { at: receiptsPlace(of), lock: JSON.stringify([home, lane, field]) };
+}
+
+/** The receipts that a home has had before a branch with these changes. */
+export function receiptsBefore(
+  changes: readonly TableChange[],
+): { row: KeyOf<"fences">; position: number; hasInbox: boolean }[] {
+  const rows = changes.filter((each) => each.table === "fences").filter(({ key }) => key.at.startsWith(RECEIPTS));
+  return rows.flatMap(({ key: { at, lock }, values }) => {
+    const [, lane, field] = JSON.parse(lock) as [string, number, ReceiptField];
+    if (field !== "before") return [];
+    const lockOf = (other: ReceiptField): string => JSON.stringify(["", lane, other]);
+    const hasInbox = rows.some(({ key }) => key.at === at && key.lock === lockOf("inbox"));
+    return { row: { at, lock: lockOf("position") }, position: values?.token ?? 0, hasInbox };
+  });
+}
+
+/** The rows of receipts in SQLite, as a table with a column for each part of their keys. */
+export const RECEIPT_ROWS = `(SELECT at, lock, place ->> 0 AS sender, place ->> 1 AS topic, place ->> 2 AS consumer,
+    lock ->> 0 AS home, lock ->> 1 AS lane, lock ->> 2 AS field, token
+  FROM (SELECT *, substr(at, ${RECEIPTS.length + 1}) AS place FROM main.nemcon_fences
+    WHERE at GLOB '${RECEIPTS}*' AND json_valid(place) AND json_valid(lock) LIMIT -1))`;

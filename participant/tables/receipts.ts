@@ -1,0 +1,186 @@
+/**
+ * Receipts take a consumer back with its data (docs/operate/recovery.md#consumers). A batch's transaction stores its last
+ * position at the sender, which has the topic, and at each home, where it has worked. A home's receipt goes back with that
+ * home's data. So a home whose receipt is below the sender's note lacks the effects of the messages in between.
+ *
+ * These come again only if that repeats no effect: each has gone to this home alone, or the home knows repeats by its
+ * inbox. Otherwise the consumer stops until an operator rewinds it.
+ */
+
+import { command } from "../../runtime/base/text/index.ts";
+import {
+  ALL_LANES,
+  RETRIES_LANE,
+  type ConsumerLane,
+  type OperationResult,
+  type Receipt,
+  type ReceiptOperation,
+  type ReceiptsRequest,
+} from "../../runtime/base/values/index.ts";
+import { ConsumerWork } from "./consumers.ts";
+import { DONE, rowOf, type LockedRows, type RefusedOperation } from "./locked-rows.ts";
+import { receiptKey, receiptsPlace, UNKNOWN_POSITION, type ReceiptField } from "./receipt-rows.ts";
+import type { KeyOf, StoredTables } from "./tables.ts";
+
+/** What the sender has noted of one lane and one home. Under `RETRIES_LANE`, `position` counts transactions. */
+interface Note {
+  /** The receipt that the home has, unless it has gone back. */
+  readonly position: number;
+  /** A home with at least this receipt lacks only the messages after `resume`, which have had no other effects. */
+  readonly needed: number;
+  /** Under `RETRIES_LANE`: the position of the last message. */
+  readonly resume: number;
+  /** 1: the home knows repeats. */
+  readonly inbox: number;
+}
+
+type Fences = Pick<StoredTables, "fencesAt">;
+
+export function receiptsIn(tables: Fences, request: ReceiptsRequest, wanted: ReceiptField = "position"): Receipt[] {
+  return tables.fencesAt(receiptsPlace(request)).flatMap(({ lock, token }) => {
+    const [home, lane, field] = JSON.parse(lock) as [string, number, ReceiptField];
+    return field === wanted ? { home, lane, position: token } : [];
+  });
+}
+
+/** Whether a sender's notes say that its consumer knows repeats. */
+export function hasInbox(tables: Fences, consumer: KeyOf<"consumers">): boolean {
+  const flags = receiptsIn(tables, { sender: "", ...consumer }, "inbox");
+  return flags.length > 0 && flags.every(({ position }) => position === 1);
+}
+
+export class ReceiptWork {
+  private readonly rows: LockedRows;
+  private readonly operation: ReceiptOperation;
+
+  constructor(rows: LockedRows, operation: ReceiptOperation) {
+    this.rows = rows;
+    this.operation = operation;
+  }
+
+  run(): OperationResult | RefusedOperation {
+    const { act, found, other, consumer, topic } = this.operation;
+    const position = this.rows.read("fences", this.keyOf("position"), "own")?.token ?? null;
+    if (act === "keep") return this.keep(position ?? 0);
+    const [needed = 0, resume = 0, inbox = 0] = (["needed", "resume", "inbox"] as const).map(
+      (field) => this.rows.view.get("fences", this.keyOf(field))?.token,
+    );
+    const note = position === null ? null : { position, needed, resume, inbox };
+    if (note === null || note.position === found) return act === "note" ? this.note(note) : DONE;
+    if (act === "settle")
+      return found > note.position && found !== UNKNOWN_POSITION ? this.follow(note) : this.goBack(note);
+    return { reason: "CURSOR_MOVED", detail: `${other} has not come as far in ${topic} as its consumer ${consumer}.` };
+  }
+
+  private keep(found: number): OperationResult {
+    const { through, effects } = this.operation;
+    // A database server goes back without these rows, which are then set back by `before`.
+    if (through > 0)
+      this.put({ position: this.after(found), before: found, ...(effects === "inbox" && { inbox: 1 }) }, true);
+    return rowOf({ found: BigInt(found) });
+  }
+
+  private note(before: Note | null): OperationResult {
+    const { lane, after, through, found, effects } = this.operation;
+    const inbox = effects === "inbox" ? 1 : 0;
+    const position = this.after(found);
+    if (lane === RETRIES_LANE || effects === "shared") this.put({ position, needed: position, resume: through, inbox });
+    else if (before !== null && this.isAllParked(before.position, after)) this.put({ position, inbox });
+    else this.put({ position, needed: Math.min(found, after), resume: after, inbox });
+    return DONE;
+  }
+
+  /** The sender has gone back, or the home has got a newer copy after an older one. */
+  private follow(note: Note): OperationResult {
+    const { lane, found, topic } = this.operation;
+    if (note.inbox === 1 || lane === RETRIES_LANE) this.rows.put("fences", this.keyOf("position"), null);
+    else {
+      const position = Math.min(found, this.rows.view.last(topic));
+      for (const each of this.lanes()) new ConsumerWork(this.rows).moveWithin(each, position, Number.POSITIVE_INFINITY);
+      this.put({ position: found });
+    }
+    return DONE;
+  }
+
+  private goBack(note: Note): OperationResult | RefusedOperation {
+    const { lane, found, topic } = this.operation;
+    const { view } = this.rows;
+    const first = view.nextInLane({ ...this.operation, lane: 0, lanes: 1 }, 0) ?? view.last(topic) + 1;
+    if (found === UNKNOWN_POSITION)
+      return this.stop("an unknown number of messages", "Its journal does not reach back far enough.", first);
+    if (lane === RETRIES_LANE)
+      return this.stop(
+        `parked messages that were retried, the last one at ${note.resume}`,
+        "They are parked no more.",
+        null,
+      );
+    const target = found >= note.needed ? Math.max(found, note.resume) : found;
+    const lacking = `the messages ${target + 1} to ${note.position}${this.laneText()}`;
+    if (first > target + 1) {
+      const gone = `Those from ${target + 1} to ${Math.min(first - 1, note.position)} are no longer kept (messages.keepMs).`;
+      return this.stop(lacking, gone, first);
+    }
+    const isPlain = (each: ConsumerLane): boolean =>
+      found >= note.needed && this.isAllParked(note.position, new ConsumerWork(this.rows).lockCursor(each).position);
+    if (note.inbox === 0 && !this.lanes().every(isPlain))
+      return this.stop(
+        lacking,
+        "Since then, some messages were skipped, or have had effects at other participants, which a second delivery would repeat.",
+        target + 1,
+      );
+    for (const each of this.lanes()) new ConsumerWork(this.rows).moveWithin(each, 0, target);
+    this.put({ position: found, ...(found < note.needed && { needed: found, resume: found }) });
+    return DONE;
+  }
+
+  /** @param from the position from which messages can come again; null: none is known */
+  private stop(lacking: string, why: string, from: number | null): RefusedOperation {
+    const { other, topic, consumer } = this.operation;
+    const rewind = command("messages", topic, "--at", this.rows.view.service, "--as", consumer, "--rewind");
+    const again = from === null ? "" : `${from} to deliver from there again, or with `;
+    const detail = `${other} has gone back, and lacks ${lacking}. ${why} Run ${rewind} with ${again}now to go on without them.`;
+    return { reason: "STATEMENT_REFUSED", detail };
+  }
+
+  /** The receipt that follows one. */
+  private after(found: number): number {
+    return this.operation.lane === RETRIES_LANE ? (found % UNKNOWN_POSITION) + 1 : this.operation.through;
+  }
+
+  /** Whether the cursor has passed only messages that no second delivery would include. */
+  private isAllParked(after: number, through: number): boolean {
+    const { view } = this.rows;
+    const { topic, consumer } = this.operation;
+    return this.lanes().every((lane) => {
+      for (let at = view.nextInLane(lane, after); at !== null && at <= through; at = view.nextInLane(lane, at))
+        if (view.get("parked", { topic, consumer, position: at }) === null) return false;
+      return true;
+    });
+  }
+
+  private lanes(): ConsumerLane[] {
+    const { topic, consumer, lane } = this.operation;
+    const lanes = this.rows.view.get("consumers", { topic, consumer })?.lanes ?? 1;
+    const numbers = lane === ALL_LANES ? Array.from({ length: lanes }, (_, each) => each) : [lane];
+    return numbers.map((each) => ({ topic, consumer, lane: each, lanes }));
+  }
+
+  private laneText(): string {
+    const [lane, other] = this.lanes();
+    return other !== undefined || lane === undefined || lane.lanes === 1 ? "" : ` of lane ${lane.lane}`;
+  }
+
+  /** @param isWhole whether unchanged numbers are written too */
+  private put(numbers: Partial<Record<ReceiptField, number>>, isWhole = false): void {
+    for (const [field, token] of Object.entries(numbers)) {
+      const key = this.keyOf(field as ReceiptField);
+      if (isWhole || this.rows.view.get("fences", key)?.token !== token) this.rows.put("fences", key, { token });
+    }
+  }
+
+  private keyOf(field: ReceiptField): KeyOf<"fences"> {
+    const { act, other, topic, consumer, lane } = this.operation;
+    const [sender, home] = act === "keep" ? [other, ""] : ["", other];
+    return receiptKey({ sender, topic, consumer }, home, lane, field);
+  }
+}
