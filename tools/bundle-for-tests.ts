@@ -13,7 +13,8 @@ const folder = join(root, "node_modules", ".cache", "command");
 /** A file's name follows from its content, so that runs can share the folder, and V8's compile cache stays valid. */
 const NAMES = "[name]-[hash].mjs";
 /** Packages that have native code, or that few commands load, and those that `pg` only tries. */
-const APART = /^(better-sqlite3|koffi|pg-native|pg-cloudflare|selfsigned|jsonc-parser|@nats-io|@opentelemetry)($|\/)/;
+const APART =
+  /^(better-sqlite3|koffi|pg-native|pg-cloudflare|@peculiar|reflect-metadata|jsonc-parser|@nats-io|@opentelemetry)($|\/)/;
 /** How `dev`, `compare` and `bench` find the command with which they start servers. */
 const OWN_COMMAND = /import\.meta\.url\.endsWith\("\.ts"\) \? "[./]+cli\/main\.ts" : "[./]+cli\/main\.js"/g;
 

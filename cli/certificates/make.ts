@@ -1,10 +1,12 @@
 /** Makes an authority of a cluster's own, and certificates for its nodes and callers. */
 
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, KeyObject, X509Certificate, type webcrypto } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { isIP, SocketAddress } from "node:net";
 import { join } from "node:path";
-import { generate } from "selfsigned";
+// oxlint-disable-next-line import/no-unassigned-import -- The next library needs this polyfill before it loads.
+import "reflect-metadata";
+import * as x509 from "@peculiar/x509";
 import { rolesIn, roleUri, type NodeRole } from "../../runtime/net/index.ts";
 import { readPemFile } from "../../runtime/base/text/index.ts";
 
@@ -36,6 +38,9 @@ interface Pem {
 const AUTHORITY = "authority";
 const AUTHORITY_DAYS = 3_650;
 const DAY_MS = 86_400_000;
+/** A certificate is valid from this long ago, so that a machine with a slow clock takes it at once. */
+const BACKDATED_MS = 3_600_000;
+const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 /** The extended key usage of servers. */
 const SERVER = "1.3.6.1.5.5.7.3.1";
 const usual = ["localhost", "127.0.0.1", "::1"];
@@ -50,7 +55,7 @@ export async function makeCertificates(
   const isNewAuthority = !existsSync(keyFile(directory, AUTHORITY));
   if (isNewAuthority) save(directory, AUTHORITY, await makeAuthority());
   const authority = {
-    cert: readPemFile(certificateFile(directory, AUTHORITY)).toString(),
+    certificate: readPemFile(certificateFile(directory, AUTHORITY)).toString(),
     key: readPemFile(keyFile(directory, AUTHORITY)).toString(),
   };
   const [made, kept]: [string[], string[]] = [[], []];
@@ -120,42 +125,69 @@ function save(directory: string, name: string, { certificate, key }: Pem): void 
 }
 
 async function makeAuthority(): Promise<Pem> {
-  const { cert, private: key } = await generate([{ name: "commonName", value: "authority of a nemcon cluster" }], {
-    keyType: "ec",
-    algorithm: "sha256",
-    notAfterDate: after(AUTHORITY_DAYS),
+  const keys = await makeKeys();
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    name: [{ CN: ["authority of a nemcon cluster"] }],
+    keys,
+    signingAlgorithm: ALGORITHM,
+    ...validFor(AUTHORITY_DAYS),
     extensions: [
-      { name: "basicConstraints", cA: true, critical: true },
-      { name: "keyUsage", keyCertSign: true, cRLSign: true, critical: true },
+      new x509.BasicConstraintsExtension(true, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return { certificate: cert, key };
+  return pemOf(certificate, keys);
 }
 
 async function makeCertificate(
   { name, hosts, isNode, roles = [] }: Holder,
   days: number,
-  authority: { readonly cert: string; readonly key: string },
+  authority: Pem,
 ): Promise<Pem> {
-  const altNames = [...new Set([name, ...usual, ...hosts])].map((host) =>
-    isIP(host) === 0 ? ({ type: 2, value: host } as const) : ({ type: 7, ip: host } as const),
+  const altNames = [...new Set([name, ...usual, ...hosts])].map(
+    (host) => ({ type: isIP(host) === 0 ? "dns" : "ip", value: host }) as const,
   );
-  const uris = roles.map((each) => ({ type: 6, value: roleUri(each) }) as const);
-  const { cert, private: key } = await generate([{ name: "commonName", value: name }], {
-    keyType: "ec",
-    algorithm: "sha256",
-    ca: authority,
-    notAfterDate: after(days),
+  const uris = roles.map((each) => ({ type: "url", value: roleUri(each) }) as const);
+  const issuer = new x509.X509Certificate(authority.certificate);
+  const keys = await makeKeys();
+  const certificate = await x509.X509CertificateGenerator.create({
+    subject: [{ CN: [name] }],
+    issuer: issuer.subjectName,
+    publicKey: keys.publicKey,
+    signingKey: createPrivateKey(authority.key).toCryptoKey(issuer.publicKey.algorithm, false, ["sign"]),
+    signingAlgorithm: ALGORITHM,
+    ...validFor(days),
     extensions: [
-      { name: "basicConstraints", cA: false, critical: true },
-      { name: "keyUsage", digitalSignature: true, critical: true },
-      { name: "extKeyUsage", serverAuth: isNode, clientAuth: true },
-      { name: "subjectAltName", altNames: [...altNames, ...uris] },
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([...(isNode ? [SERVER] : []), x509.ExtendedKeyUsage.clientAuth]),
+      new x509.SubjectAlternativeNameExtension([...altNames, ...uris]),
+      // Strict clients, such as Python's, demand the key identifiers of RFC 5280.
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+      await identifierOf(issuer),
     ],
   });
-  return { certificate: cert, key };
+  return pemOf(certificate, keys);
 }
 
-function after(days: number): Date {
-  return new Date(Date.now() + days * DAY_MS);
+/** An authority that another program has made may derive its identifier in another way, or have none. */
+async function identifierOf(issuer: x509.X509Certificate): Promise<x509.AuthorityKeyIdentifierExtension> {
+  const own = issuer.getExtension(x509.SubjectKeyIdentifierExtension);
+  return own === null
+    ? x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey)
+    : new x509.AuthorityKeyIdentifierExtension(own.keyId);
+}
+
+function makeKeys(): Promise<webcrypto.CryptoKeyPair> {
+  return crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
+}
+
+function pemOf(certificate: x509.X509Certificate, { privateKey }: webcrypto.CryptoKeyPair): Pem {
+  const key = KeyObject.from(privateKey).export({ type: "pkcs8", format: "pem" });
+  return { certificate: `${certificate.toString("pem")}\n`, key };
+}
+
+function validFor(days: number): { readonly notBefore: Date; readonly notAfter: Date } {
+  return { notBefore: new Date(Date.now() - BACKDATED_MS), notAfter: new Date(Date.now() + days * DAY_MS) };
 }

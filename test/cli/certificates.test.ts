@@ -1,5 +1,6 @@
 /** `nemcon certificates`: who gets one, and what it says. */
 
+import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -50,4 +51,13 @@ test("a certificate names its role, and keeps it when it is renewed", async ({ o
   await run("--renew");
   expect(roles()).toEqual(made);
   expect(await run("--participants", "c1", "--acceptors", "c1")).toMatchObject({ code: 64 });
+});
+
+test("a strict client accepts the certificates, also if its clock is half an hour slow", async ({ onTestFinished }) => {
+  const cwd = freshDirectory(onTestFinished);
+  const slow = String(Math.floor(Date.now() / 1_000) - 30 * 60);
+  await nemcon(["certificates", "--directory", cwd, "--nodes", "p1", "--callers", "shop"]);
+  // Python's default context sets this flag of OpenSSL.
+  const strictly = ["verify", "-x509_strict", "-attime", slow, "-CAfile", "authority.pem", "p1.pem", "shop.pem"];
+  expect(execFileSync("openssl", strictly, { cwd, encoding: "utf8" })).toBe("p1.pem: OK\nshop.pem: OK\n");
 });

@@ -67,7 +67,7 @@ class _Context:
 
     def _load(self) -> ssl.SSLContext:
         context = ssl.create_default_context(cafile=self._authority)
-        # The strict check asks for key identifiers, which the certificates of `nemcon certificates` lack.
+        # An authority lasts ten years, and one that 0.27.0 or earlier has made fails the strict check.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if self._certificate:
             context.load_cert_chain(self._certificate, self._key)
