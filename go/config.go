@@ -3,7 +3,6 @@ package nemcon
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"net"
 	"net/http"
 	"net/url"
@@ -119,16 +118,18 @@ func (s *settings) participantAt(address *url.URL) string {
 }
 
 func serverOf(config Config) (*server, *Failure) {
-	secure, failure := config.TLS, (*Failure)(nil)
-	if secure == nil {
-		if secure, failure = tlsFromEnvironment(); failure != nil {
+	// No proxy of the environment is asked.
+	transport := &http.Transport{TLSClientConfig: config.TLS, MaxIdleConnsPerHost: 256, IdleConnTimeout: idleConnectionTimeout}
+	if config.TLS == nil {
+		files, failure := tlsFromEnvironment()
+		if failure != nil {
 			return nil, failure
 		}
+		if files != nil {
+			transport.DialTLSContext = files.dial
+		}
 	}
-	// No proxy of the environment is asked.
-	result := &server{token: cmp.Or(config.Token, os.Getenv("NEMCON_CALLER_TOKEN")), client: &http.Client{
-		Transport: &http.Transport{TLSClientConfig: secure, MaxIdleConnsPerHost: 256, IdleConnTimeout: idleConnectionTimeout},
-	}}
+	result := &server{token: cmp.Or(config.Token, os.Getenv("NEMCON_CALLER_TOKEN")), client: &http.Client{Transport: transport}}
 	for _, text := range listOr(config.URLs, "NEMCON_URL") {
 		address, err := url.Parse(text)
 		if err != nil || address.Host == "" || (address.Scheme != "http" && address.Scheme != "https") {
@@ -145,33 +146,4 @@ func serverOf(config Config) (*server, *Failure) {
 
 func isLoopback(address *url.URL) bool {
 	return address.Hostname() == "localhost" || net.ParseIP(address.Hostname()).IsLoopback()
-}
-
-// tlsFromEnvironment returns nil if the system's authorities count.
-func tlsFromEnvironment() (*tls.Config, *Failure) {
-	authority := os.Getenv("NEMCON_TLS_AUTHORITY")
-	certificate, key := os.Getenv("NEMCON_TLS_CERTIFICATE"), os.Getenv("NEMCON_TLS_KEY")
-	if authority+certificate+key == "" {
-		return nil, nil
-	}
-	if authority == "" || (certificate == "") != (key == "") {
-		return nil, misconfigured("Set NEMCON_TLS_AUTHORITY, and with it both NEMCON_TLS_CERTIFICATE and NEMCON_TLS_KEY, " +
-			"or neither.")
-	}
-	config := &tls.Config{RootCAs: x509.NewCertPool()}
-	if text, err := os.ReadFile(authority); err != nil || !config.RootCAs.AppendCertsFromPEM(text) {
-		return nil, misconfigured("NEMCON_TLS_AUTHORITY names " + authority + ", which is no readable certificate in PEM.")
-	}
-	if certificate == "" {
-		return config, nil
-	}
-	// Each connection reads the files, so that it has a renewed certificate.
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		pair, err := tls.LoadX509KeyPair(certificate, key)
-		return &pair, err
-	}
-	if _, err := config.GetClientCertificate(nil); err != nil {
-		return nil, misconfigured("NEMCON_TLS_CERTIFICATE and NEMCON_TLS_KEY can't be used: " + err.Error() + ".")
-	}
-	return config, nil
 }
