@@ -36,6 +36,7 @@ require_relative "sql"
 require_relative "sqlite"
 require_relative "surroundings"
 require_relative "threads"
+require_relative "tls_files"
 require_relative "transaction"
 
 module Nemcon

@@ -32,11 +32,10 @@ module Nemcon
       refuse("The address of nemcon is not known. Set NEMCON_URL or config.nemcon.url.") if @urls.empty?
       authorization = "Bearer #{caller_token}" if caller_token.present?
       @headers = { "Content-Type" => "application/json", "Authorization" => authorization }
-      @files = files.compact_blank
       @idle = @urls.to_h { [_1, Concurrent::Array.new] }
       @url = @urls.first
       @process = SecureRandom.uuid
-      tls_options
+      @tls = TlsFiles.new(**files)
     end
 
     # The address, if it may be a sidecar's, which is a single one without TLS.
@@ -85,26 +84,13 @@ module Nemcon
 
     private
 
-    # Each connection reads the files, which may have been renewed.
+    # Net::HTTP opens a kept connection again by itself, with the options that it has then.
     def started(http, url)
+      @tls.options.each { http.public_send(:"#{_1}=", _2) } if url.scheme == "https"
       return http if http.started?
 
-      { use_ssl: true, **tls_options }.each { http.public_send(:"#{_1}=", _2) } if url.scheme == "https"
+      http.use_ssl = url.scheme == "https"
       http.start
-    end
-
-    def tls_options
-      options = {}
-      if @files[:tls_authority]
-        options[:cert_store] = OpenSSL::X509::Store.new.tap { _1.add_file(@files[:tls_authority].to_s) }
-      end
-      return options unless @files[:tls_certificate] || @files[:tls_key]
-
-      texts = File.read(@files.fetch(:tls_certificate)).split(/(?<=END CERTIFICATE-----)/).compact_blank
-      own, *chain = texts.map { OpenSSL::X509::Certificate.new(_1) }
-      { **options, cert: own, extra_chain_cert: chain, key: OpenSSL::PKey.read(File.read(@files.fetch(:tls_key)), "") }
-    rescue SystemCallError, OpenSSL::OpenSSLError, KeyError => e
-      refuse("The files for TLS, #{@files.values.join(" and ")}, can't be used: #{e.message}")
     end
 
     def checked_url(text, has_secret)
