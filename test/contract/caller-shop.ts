@@ -2,7 +2,7 @@
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, request, type RequestListener } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -43,26 +43,46 @@ const TABLES = [
   "INSERT INTO account VALUES (0)",
 ];
 
-/** Runs until the test ends. @returns the variables of its caller */
-export async function startSecureServer(): Promise<Record<string, string>> {
+/** The folders of two authorities, each with the files of a server and of its caller. */
+const AUTHORITIES = ["first", "second"] as const;
+type Authority = (typeof AUTHORITIES)[number];
+
+/** Runs until the test ends. Server and caller begin with the files of the first authority. */
+export async function startSecureServer() {
   const folder = mkdtempSync(join(tmpdir(), "nemcon-secure-"));
-  const [certs, file] = [join(folder, "certs"), join(folder, "orders.db")];
+  const at = (...names: readonly string[]) => join(folder, ...names);
   const names = ["--serve", "orders", "--hosts", "127.0.0.1", "--callers", "shop"];
-  await promisify(execFile)(process.execPath, [main, "certificates", "--directory", certs, ...names]);
-  writeFileSync(file, "");
+  for (const each of AUTHORITIES)
+    await promisify(execFile)(process.execPath, [main, "certificates", "--directory", at(each), ...names]);
+  writeFileSync(at("orders.db"), "");
   const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const server = new Server("serve", address, ["serve", `orders=${file}`, "--tls", certs, "--directory", folder]);
+  let server: Server | undefined;
   onTestFinished(async () => {
-    await server.kill();
+    await server?.kill();
     rmSync(folder, { recursive: true });
   });
-  if (!(await server.start())) throw new Error(server.stderr);
-  return {
+
+  /** Closes all connections, and admits only the callers of this authority. */
+  async function restart(authority: Authority): Promise<void> {
+    await server?.kill();
+    const flags = ["--tls", at(authority), "--directory", folder];
+    server = new Server("serve", address, ["serve", `orders=${at("orders.db")}`, ...flags]);
+    if (!(await server.start())) throw new Error(server.stderr);
+  }
+  /** Replaces a file of the caller by those of the authorities. */
+  function renew(file: string, ...authorities: readonly Authority[]): void {
+    writeFileSync(at(file), authorities.map((each) => readFileSync(at(each, file), "utf8")).join(""));
+  }
+
+  for (const file of ["authority.pem", "shop.pem", "shop.key"]) renew(file, "first");
+  await restart("first");
+  const variables = {
     NEMCON_URL: `https://${address}`,
-    NEMCON_TLS_AUTHORITY: join(certs, "authority.pem"),
-    NEMCON_TLS_CERTIFICATE: join(certs, "shop.pem"),
-    NEMCON_TLS_KEY: join(certs, "shop.key"),
+    NEMCON_TLS_AUTHORITY: at("authority.pem"),
+    NEMCON_TLS_CERTIFICATE: at("shop.pem"),
+    NEMCON_TLS_KEY: at("shop.key"),
   };
+  return { variables, restart, renew };
 }
 
 export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {

@@ -21,6 +21,8 @@ interface CallerOptions {
   readonly misconfigured?: number;
   /** Whether it reports a run while PostgreSQL prepares its part. */
   readonly overlaps?: boolean;
+  /** Whether it reads the files for TLS in each request, and so can't keep the old ones. */
+  readonly forgetsFiles?: boolean;
 }
 
 /** @returns the services */
@@ -360,11 +362,31 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     });
   });
 
-  test("it shows its certificate to a server with TLS", async () => {
-    const secure = await startSecureServer();
-    const caller = await shop().startCaller(secure);
+  test("it shows its certificate to a server with TLS, and follows renewed files without a restart", async () => {
+    const { variables, restart, renew } = await startSecureServer();
+    const caller = await shop().startCaller(variables);
     onTestFinished(async () => void (await caller.close()));
-    expect(await shop().transact([], { hasDatabase: false }, caller.origin)).toMatchObject({ ended: "committed" });
+    const commits = async (when: string) =>
+      expect(await shop().transact([], { hasDatabase: false }, caller.origin), when).toMatchObject({
+        ended: "committed",
+      });
+    await commits("at first");
+
+    if (!traits.forgetsFiles) {
+      renew("shop.key", "second");
+      await restart("first");
+      await commits("while only the key is new");
+    }
+
+    renew("authority.pem", "first", "second");
+    for (const file of ["shop.pem", "shop.key"]) renew(file, "second");
+    await restart("second");
+    await commits("under a new authority");
+
+    // With TLS 1.3, the refusal of the caller's certificate is no error of its handshake.
+    for (const file of ["shop.pem", "shop.key"]) renew(file, "first");
+    await restart("first");
+    await commits("with a new certificate");
   });
 
   const mistakes = [

@@ -26,7 +26,7 @@ for (const [kind, versions] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2
     const front = [process.execPath, pathOf("../../../support/frameworks/php-fpm.ts")];
     const routes = ["callers.php", "drawn.php"].map(pathOf);
     const build = async () => ["sh", "-c", IN_OWN_FOLDER, ...routes, ...variables, ...front] as const;
-    const shop = testCallers(build, kind);
+    const shop = testCallers(build, kind, { forgetsFiles: true });
     const outcomeOf = async (steps: string[], options?: object) => ({
       ...(await shop().transact(steps, options)),
       items: await shop().takeItems(),

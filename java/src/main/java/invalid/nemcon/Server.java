@@ -8,6 +8,7 @@ import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLHandshakeException;
 import org.springframework.boot.json.BasicJsonParser;
 import org.springframework.boot.json.JsonParseException;
@@ -29,7 +30,10 @@ final class Server {
       SingletonSupplier.of(JsonParserFactory::getJsonParser);
 
   /** It is null until it is needed. */
-  private volatile HttpClient client;
+  private HttpClient client;
+
+  /** Those of the files that were last read for the client. */
+  private List<Long> versions;
 
   /** The index of the address that is asked first. */
   private volatile int current;
@@ -132,30 +136,39 @@ final class Server {
     }
     try {
       return client().send(request.build(), HttpResponse.BodyHandlers.ofString());
-    } catch (SSLHandshakeException error) {
-      // The certificate may have been renewed.
-      client = null;
-      throw error;
     } catch (InterruptedException error) {
       Thread.currentThread().interrupt();
       throw new IOException("The thread is interrupted.", error);
     }
   }
 
-  private synchronized HttpClient client() {
-    var known = client;
-    if (known == null) {
-      var builder =
-          HttpClient.newBuilder()
-              .version(HttpClient.Version.HTTP_1_1)
-              // A pool's threads would only hand each short answer on, at a third more CPU time.
-              .executor(Runnable::run)
-              .proxy(HttpClient.Builder.NO_PROXY);
-      var secure = credentials.sslContext();
-      known = (secure == null ? builder : builder.sslContext(secure)).build();
-      client = known;
+  /** Follows renewed files. The former client ends by itself after its last request. */
+  private HttpClient client() {
+    var present = credentials.versions();
+    synchronized (this) {
+      if (!present.equals(versions)) {
+        try {
+          client = newClient(credentials.sslContext());
+          versions = present;
+        } catch (IllegalStateException unusable) {
+          // A renewal replaces the files one after the other, and the old ones do until then.
+          if (client == null) {
+            throw unusable;
+          }
+        }
+      }
+      return client;
     }
-    return known;
+  }
+
+  private static HttpClient newClient(SSLContext secure) {
+    var builder =
+        HttpClient.newBuilder()
+            .version(HttpClient.Version.HTTP_1_1)
+            // A pool's threads would only hand each short answer on, at a third more CPU time.
+            .executor(Runnable::run)
+            .proxy(HttpClient.Builder.NO_PROXY);
+    return (secure == null ? builder : builder.sslContext(secure)).build();
   }
 
   private NemconException unreachable(int at, Exception error, boolean mayPass) {
