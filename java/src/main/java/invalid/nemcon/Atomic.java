@@ -8,7 +8,8 @@ import java.lang.annotation.Target;
 
 /**
  * Runs a method of a bean as one transaction, with all services that it calls. It takes the place
- * of {@code @Transactional}, and behaves as that does, except that any exception aborts it.
+ * of {@code @Transactional}, and behaves as that does, except that any exception aborts it. On a
+ * class it counts for each method that the class or a subclass declares, unless that has its own.
  *
  * <pre>
  * &#64;Atomic(key = "'order ' + #id")
@@ -22,7 +23,7 @@ import java.lang.annotation.Target;
  */
 @Documented
 @Retention(RetentionPolicy.RUNTIME)
-@Target(ElementType.METHOD)
+@Target({ElementType.METHOD, ElementType.TYPE})
 public @interface Atomic {
   /**
    * {@return an expression of SpEL over the method's parameters, whose value is the idempotency

@@ -1,15 +1,18 @@
 package invalid.nemcon;
 
 import java.io.Serial;
+import java.lang.reflect.AnnotatedElement;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.aop.Advisor;
@@ -18,17 +21,19 @@ import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.autoproxy.AbstractBeanFactoryAwareAdvisingPostProcessor;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.DefaultPointcutAdvisor;
-import org.springframework.aop.support.annotation.AnnotationMatchingPointcut;
+import org.springframework.aop.support.StaticMethodMatcherPointcut;
 import org.springframework.context.expression.MethodBasedEvaluationContext;
 import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.AnnotationUtils;
 import org.springframework.expression.spel.ExpressionState;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.OpPlus;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
 /**
@@ -45,7 +50,14 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
 
   AtomicMethods(Supplier<Transactions> transactions) {
     this.transactions = transactions;
-    var annotated = new AnnotationMatchingPointcut(null, Atomic.class, true);
+    var annotated =
+        new StaticMethodMatcherPointcut() {
+          @Override
+          public boolean matches(Method method, Class<?> type) {
+            return annotationOf(method, type) != null;
+          }
+        };
+    annotated.setClassFilter(type -> AnnotationUtils.isCandidateClass(type, Atomic.class));
     beginning = new DefaultPointcutAdvisor(annotated, (MethodInterceptor) this::intercept);
     MethodInterceptor innermost =
         call -> transactions.get().withinSpring(call.getMethod(), call::proceed);
@@ -60,9 +72,7 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
     var type = AopUtils.getTargetClass(bean);
     if (isEligible(type)) {
       ReflectionUtils.doWithMethods(
-          type,
-          AtomicMethods::check,
-          method -> AnnotatedElementUtils.hasAnnotation(method, Atomic.class));
+          type, AtomicMethods::check, method -> annotationOf(method, type) != null);
     }
     var result = super.postProcessAfterInitialization(bean, name);
     if (result instanceof Advised advised
@@ -75,6 +85,25 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
       advised.addAdvisor((int) outer.count(), beginning);
     }
     return result;
+  }
+
+  /** Looks where Spring looks for {@code @Transactional}, and returns null if there is none. */
+  private static Atomic annotationOf(Method called, Class<?> type) {
+    var method = AopUtils.getMostSpecificMethod(called, type);
+    var followsClass =
+        (method.getModifiers() & (Modifier.PRIVATE | Modifier.STATIC)) == 0
+            && ClassUtils.isUserLevelMethod(method)
+            && !ReflectionUtils.isObjectMethod(method);
+    Stream<AnnotatedElement> places =
+        followsClass
+            ? Stream.of(method, method.getDeclaringClass(), called, called.getDeclaringClass())
+            : Stream.of(method);
+    return places
+        .distinct()
+        .map(place -> AnnotatedElementUtils.findMergedAnnotation(place, Atomic.class))
+        .filter(Objects::nonNull)
+        .findFirst()
+        .orElse(null);
   }
 
   private static void check(Method method) {
@@ -94,7 +123,7 @@ final class AtomicMethods extends AbstractBeanFactoryAwareAdvisingPostProcessor 
 
   private Object intercept(MethodInvocation call) throws Throwable {
     var method = AopUtils.getMostSpecificMethod(call.getMethod(), call.getThis().getClass());
-    var atomic = AnnotatedElementUtils.findMergedAnnotation(method, Atomic.class);
+    var atomic = annotationOf(call.getMethod(), call.getThis().getClass());
     var options =
         new TransactOptions(
             atomic.key().isEmpty() ? null : textOf(atomic.key(), method, call),

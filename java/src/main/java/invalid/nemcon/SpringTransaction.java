@@ -40,6 +40,10 @@ final class SpringTransaction extends TransactionAspectSupport {
   static Object around(ApplicationBeans application, Method method, Transactions.Work work)
       throws Throwable {
     var part = Scope.joinedPart();
+    if (part == null && TestTransactions.isJoined()) {
+      return new SpringTransaction(application.transactionManager())
+          .invokeWithinTransaction(method, method.getDeclaringClass(), work::run);
+    }
     try {
       var needsOne =
           part.hasDatabase() && !TransactionSynchronizationManager.isActualTransactionActive();
@@ -51,6 +55,11 @@ final class SpringTransaction extends TransactionAspectSupport {
       part.setRollbackOnly();
       throw thrown;
     }
+  }
+
+  /** Whether the thread is within a method that has {@code @Transactional}. */
+  static boolean isDeclared() {
+    return currentTransactionInfo() != null;
   }
 
   static boolean isOpen() {

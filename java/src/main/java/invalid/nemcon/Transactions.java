@@ -110,6 +110,9 @@ public final class Transactions implements DisposableBean {
     if (around != null) {
       return joinPresent(around, task);
     }
+    if (TestTransactions.surroundThread()) {
+      return TestTransactions.join(task.work());
+    }
     var fields = fieldsOf(task.options());
     var deadline = Deadline.after(task.options().timeout().toMillis());
     var ending = runOnce(task, fields, deadline);
