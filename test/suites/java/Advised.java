@@ -4,6 +4,7 @@ import com.zaxxer.hikari.HikariDataSource;
 import invalid.nemcon.*;
 import jakarta.persistence.*;
 import java.net.URI;
+import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
 import javax.sql.DataSource;
@@ -20,6 +21,8 @@ import org.springframework.cloud.openfeign.*;
 import org.springframework.context.ApplicationEventPublisher;
 import org.springframework.context.annotation.Bean;
 import org.springframework.http.ResponseEntity;
+import org.springframework.integration.jdbc.lock.*;
+import org.springframework.integration.support.locks.*;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.retry.annotation.*;
 import org.springframework.security.access.prepost.PreAuthorize;
@@ -101,6 +104,56 @@ public class Advised {
     return new ConcurrentMapCacheManager();
   }
 
+  @Bean
+  static DefaultLockRegistry memory() {
+    return new DefaultLockRegistry();
+  }
+
+  @Bean
+  static DefaultLockRepository lockRows(DataSource dataSource) {
+    return new DefaultLockRepository(dataSource);
+  }
+
+  @Bean
+  static JdbcLockRegistry table(LockRepository rows) {
+    return new JdbcLockRegistry(rows, Duration.ofHours(1));
+  }
+
+  @Component
+  static class Locking {
+    @Autowired Map<String, LockRegistry<?>> registries;
+    @Autowired JdbcLockRegistry table;
+
+    void use(String registry) {
+      try {
+        registries.get(registry).executeLocked("stock", () -> {});
+      } catch (InterruptedException error) {
+        throw new AssertionError(error);
+      }
+    }
+
+    boolean isFree(String registry) {
+      var lock = registries.get(registry).obtain("stock");
+      return inAnotherThread(() -> {
+        var isFree = lock.tryLock();
+        if (isFree) {
+          lock.unlock();
+        }
+        return isFree;
+      });
+    }
+
+    void waitForever() {
+      inAnotherThread(table.obtain("taken")::tryLock);
+      table.obtain("taken").lock(Duration.ofHours(1));
+    }
+
+    static boolean inAnotherThread(java.util.function.Supplier<Boolean> work) {
+      return CompletableFuture.supplyAsync(() -> Nemcon.outside(work), Thread::startVirtualThread)
+          .join();
+    }
+  }
+
   @Component
   static class Counts {
     @Autowired JdbcTemplate jdbc;
@@ -125,6 +178,7 @@ public class Advised {
   @Component
   static class Steps {
     @Autowired Counts counts;
+    @Autowired Locking locks;
     @Autowired CacheManager caches;
     final Set<String> failed = ConcurrentHashMap.newKeySet();
     @Autowired JdbcTemplate jdbc;
@@ -169,6 +223,16 @@ public class Advised {
         case "clear" -> counts.clear();
         case "cached" -> {
           return String.valueOf(caches.getCache("counts").get(rest, Long.class));
+        }
+        case "lock" -> locks.use(rest);
+        case "wait-forever" -> locks.waitForever();
+        case "free" -> {
+          return "" + locks.isFree(rest);
+        }
+        case "join" -> {
+          var words = rest.split(" ", 2);
+          var call = this.rest.build().post().uri(words[0]).header("user", "ann");
+          call.body(words[1]).retrieve().toBodilessEntity();
         }
         case "pay" -> entities.find(Account.class, 1).balance -= 10;
         case "publish" -> events.publishEvent(new Placed());
@@ -264,6 +328,27 @@ public class Advised {
     @PostMapping("/secret")
     Secret secret(@RequestBody String asked) {
       return (Secret) steps.run(asked);
+    }
+  }
+
+  @Atomic(timeoutMs = 200_000)
+  @RestController
+  static class WholeClass {
+    @Autowired Steps steps;
+
+    @PostMapping("/class")
+    Object plain(@RequestBody String asked) {
+      return run(asked);
+    }
+
+    @Atomic(usesDatabase = false)
+    @PostMapping("/class-and-method")
+    Object own(@RequestBody String asked) {
+      return run(asked);
+    }
+
+    private Object run(String asked) {
+      return steps.run(asked);
     }
   }
 

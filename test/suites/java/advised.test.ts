@@ -1,8 +1,9 @@
-/** `@Atomic` beside JPA, security, retries, aspects and a circuit breaker. The shop is in Advised.java. */
+/** `@Atomic` beside JPA, security, retries, aspects, locks and a circuit breaker. The shop is in Advised.java. */
 
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
+import { connect, createServer as createRelay } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -17,6 +18,8 @@ import { eventually, Server } from "../../support/processes/processes.ts";
 import { shared } from "../../support/shared.ts";
 
 const saying = (words: string) => expect.stringContaining(words);
+const LOCKS = `CREATE TABLE int_lock (lock_key char(36), region text, client_id char(36), created_date timestamp,
+  expired_after timestamp, PRIMARY KEY (lock_key, region))`;
 
 async function openShop() {
   const folder = mkdtempSync(join(tmpdir(), "nemcon-advised-"));
@@ -24,11 +27,11 @@ async function openShop() {
   const [java, server, ports] = await Promise.all([
     javaOrms(folder, ["-parameters", "-d", ".", source], true, "boot-advice"),
     startServer("postgres"),
-    freePorts(4),
+    freePorts(5),
   ]);
-  const [nemconAt, shopAt, stockAt, strangerAt] = ports.map((port) => `127.0.0.1:${port}`);
+  const [nemconAt, shopAt, stockAt, strangerAt, relayAt] = ports.map((port) => `127.0.0.1:${port}`);
   const [item, account] = ["CREATE TABLE item (name text)", "CREATE TABLE account AS SELECT 1 AS id, 100 AS balance"];
-  for (const name of ["orders", "stock"]) await server.create(name, item, account);
+  for (const name of ["orders", "stock"]) await server.create(name, item, account, LOCKS);
   const databases = ["orders", "stock"].map((name) => `${name}=${server.urlOf(name)}`);
   const nemcon = new Server("serve", nemconAt!, ["serve", ...databases, `--directory=${join(folder, "data")}`]);
 
@@ -43,7 +46,15 @@ async function openShop() {
   const strangers: unknown[] = [];
   const stranger: RequestListener = ({ method }, response) => void (strangers.push(method), response.end());
   const listeners = [stock, stranger].map((each, at) => createServer(each).listen(ports[at + 2], "127.0.0.1"));
-  await Promise.all(listeners.map((each) => once(each, "listening")));
+  /** It leads to the shop by HTTP/1.0, as nginx does by default. */
+  const relay = createRelay((near) => {
+    const far = connect(ports[1]!, "127.0.0.1").on("error", () => near.destroy());
+    near
+      .on("data", (bytes) => far.write(String(bytes).replace("HTTP/1.1", "HTTP/1.0")))
+      .on("error", () => far.destroy());
+    far.pipe(near);
+  }).listen(ports[4], "127.0.0.1");
+  await Promise.all([...listeners, relay].map((each) => once(each, "listening")));
 
   const properties = [
     "spring.main.banner-mode=off",
@@ -58,7 +69,7 @@ async function openShop() {
     `stock=http://${stockAt}`,
     `nemcon.url=http://${nemconAt}`,
     "nemcon.participant=orders",
-    `nemcon.services=${stockAt}=stock`,
+    `nemcon.services=${stockAt}=stock,${shopAt}=orders,${relayAt}=orders`,
   ].map((each) => `--${each}`);
   const [application] = await Promise.all([
     startPuppet([...java, "advised.Advised", ...properties], folder),
@@ -81,11 +92,12 @@ async function openShop() {
   }
   const close = async () => {
     for (const each of listeners) each.close().closeAllConnections();
+    relay.close();
     await Promise.all([application.close(), nemcon.kill(), pool.end()]);
     await server.close();
     rmSync(folder, { recursive: true });
   };
-  return { post, strangers, close };
+  return { post, strangers, close, itself: `http://${shopAt}/local`, byOldHttp: `http://${relayAt}/local` };
 }
 
 describe.skipIf(isMissing("postgres"))("@Atomic", () => {
@@ -97,12 +109,14 @@ describe.skipIf(isMissing("postgres"))("@Atomic", () => {
     ["a listener before an exception", "pay,publish,fail", 500, ""],
     ["Spring's setRollbackOnly", "save order,pay,publish,roll-back", 200, ""],
   ] as const)("%s ends as under @Transactional", async ([, steps, status, left]) => {
-    for (const path of ["local", "atomic", "both"])
+    for (const path of ["local", "atomic", "both", "class"])
       expect(await shop().post(path, steps), path).toMatchObject({ status, left });
   });
 
   test.for([
     ["an entity commits with a call", "atomic", "pay,call 200", "done", "paid,reserved"],
+    ["on a class it counts for each method", "class", "pay,call 200,fail", "Declined", ""],
+    ["a method's own annotation comes first", "class-and-method", "save order", "without a database", ""],
     ["setRollbackOnly undoes a call", "atomic", "call 200,roll-back", "done", ""],
     ["each retry is a transaction of its own", "retried", "save order,call 200,fail once", "done", "order,reserved"],
     ["an aspect can't hide an exception", "forgiven", "save order,call 200,fail", "forgiven|NOT_JOINED", ""],
@@ -140,6 +154,36 @@ describe.skipIf(isMissing("postgres"))("@Atomic", () => {
   ] as const)("the cached key %s follows the decision: %s", async ([key, steps, cached]) => {
     await shop().post("atomic", steps);
     expect((await shop().post("local", `cached ${key}`)).body).toBe(cached);
+  });
+
+  describe.for(["memory", "table"])("a lock of the registry %s", (registry) => {
+    const isFree = async () => (await shop().post("local", `free ${registry}`)).body === "true";
+
+    test("lasts until the decision, whatever that is", async () => {
+      const lock = `lock ${registry}`;
+      const held = await shop().post("atomic", `save order,${lock},${lock},free ${registry}`);
+      expect([held, await isFree()]).toMatchObject([{ body: "false", left: "order" }, true]);
+      expect([await shop().post("atomic", `${lock},fail`), await isFree()]).toMatchObject([{ status: 500 }, true]);
+      expect((await shop().post("local", `${lock},free ${registry}`)).body).toBe("true");
+    });
+
+    test("outlasts the response of a joined request", async () => {
+      const held = await shop().post("atomic", `join ${shop().itself} lock ${registry},free ${registry}`);
+      expect(held.body).toBe("false");
+      await eventually("the lock is released", isFree);
+    });
+  });
+
+  test("a lock is refused if the request's thread can't wait for the decision", async () => {
+    const refused = await shop().post("atomic", `save order,join ${shop().byOldHttp} lock memory`);
+    expect(refused).toMatchObject({ body: saying("Tomcat with HTTP/1.1"), left: "" });
+    expect((await shop().post("local", "free memory")).body).toBe("true");
+  });
+
+  test("work that keeps a lock does not wait for another one without end", async () => {
+    const lost = await shop().post("atomic", "save order,lock memory,try wait-forever");
+    expect(lost).toMatchObject({ body: saying("keeps a lock"), left: "" });
+    expect((await shop().post("local", "free memory")).body).toBe("true");
   });
 
   test("two methods can't share a key", async () => {

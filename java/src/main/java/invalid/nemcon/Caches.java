@@ -1,12 +1,9 @@
 package invalid.nemcon;
 
-import java.lang.reflect.Modifier;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
-import org.aopalliance.intercept.MethodInterceptor;
-import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.cache.Cache;
 import org.springframework.cache.CacheManager;
@@ -37,7 +34,7 @@ final class Caches implements BeanPostProcessor {
 
     private synchronized void note(Cache cache, Object key, boolean isEviction) {
       if (entries.isEmpty() && cleared.isEmpty()) {
-        part.effects().addOwn(this::evict);
+        part.effects().addOwn("A change of a cache", this::evict);
       }
       if (key == null) {
         cleared.add(cache);
@@ -62,7 +59,7 @@ final class Caches implements BeanPostProcessor {
       return bean;
     }
     // Outside a transaction the manager gives its own caches, which metrics tell by their classes.
-    return advised(
+    return Reflection.advisedBean(
         bean,
         call -> {
           var result = call.proceed();
@@ -73,7 +70,7 @@ final class Caches implements BeanPostProcessor {
   }
 
   private static Object watched(Cache cache) {
-    return advised(
+    return Reflection.advised(
         cache,
         call -> {
           var part = Scope.joinedPart();
@@ -95,14 +92,5 @@ final class Caches implements BeanPostProcessor {
           }
           return call.proceed();
         });
-  }
-
-  private static Object advised(Object target, MethodInterceptor advice) {
-    var factory = new ProxyFactory(target);
-    var type = target.getClass();
-    factory.setProxyTargetClass(
-        target instanceof CacheManager && !Modifier.isFinal(type.getModifiers()));
-    factory.addAdvice(advice);
-    return factory.getProxy(type.getClassLoader());
   }
 }

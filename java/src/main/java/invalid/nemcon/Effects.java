@@ -27,12 +27,14 @@ final class Effects {
   private final Map<ThreadLocal<Object>, Object> beforeRequest;
   private final List<Runnable> works = new ArrayList<>();
   private final Caches.Changes cacheChanges;
+  private final Locks.Kept locks;
   private Sidecar.Outcome outcome;
 
   Effects(Part part, ApplicationBeans application) {
     this.part = part;
     this.application = application;
     cacheChanges = new Caches.Changes(part);
+    locks = new Locks.Kept(part);
     beforeRequest = application.threadLocals().values();
   }
 
@@ -59,14 +61,18 @@ final class Effects {
     works.add(work);
   }
 
-  /** For the starter's own work, which needs nothing of the request's thread. */
-  void addOwn(Consumer<Sidecar.Outcome> work) {
-    requireServer("A change of a cache");
+  /** For the starter's own work, which needs none of the request's context. */
+  void addOwn(String what, Consumer<Sidecar.Outcome> work) {
+    requireServer(what);
     works.add(() -> work.accept(outcome));
   }
 
   Caches.Changes cacheChanges() {
     return cacheChanges;
+  }
+
+  Locks.Kept locks() {
+    return locks;
   }
 
   private void requireServer(String what) {
@@ -114,7 +120,7 @@ final class Effects {
     works.forEach(this::runLoggingErrors);
   }
 
-  private void runLoggingErrors(Runnable work) {
+  void runLoggingErrors(Runnable work) {
     try {
       work.run();
     } catch (RuntimeException | Error error) {

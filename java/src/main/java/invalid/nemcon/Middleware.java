@@ -148,6 +148,9 @@ final class Middleware implements ServletRequestListener {
     }
     var scope = call.open(new Sessions(request));
     var part = scope.part();
+    if (!Tomcat.canDetachResponse(request)) {
+      part.effects().locks().forbid();
+    }
     var held = new HeldResponse(response);
     var thrown = call.run(_ -> handle(scope, new JoinedRequest(request, part), held, chain));
     var ofCalls = call.reportCalls(held.getStatus());
@@ -158,6 +161,10 @@ final class Middleware implements ServletRequestListener {
     }
     var status = failure == null ? held.getStatus() : failure.status();
     call.conclude(status, ofCalls).forEach(response::setHeader);
+    if (response.isCommitted()) {
+      // The part has been rolled back, and another thread will run its work after the decision.
+      part.effects().locks().releaseAll();
+    }
     var effects = call.announceEffects();
     if (effects != null) {
       runAfterResponse(request, response, status, effects);

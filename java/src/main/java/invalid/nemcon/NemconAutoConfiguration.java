@@ -43,6 +43,12 @@ public final class NemconAutoConfiguration {
   }
 
   @Bean
+  @ConditionalOnClass(name = Locks.REGISTRY)
+  static Locks nemconLocks() {
+    return new Locks();
+  }
+
+  @Bean
   static TaskExecutors nemconTaskExecutors() {
     return new TaskExecutors();
   }

@@ -20,15 +20,17 @@ final class Tomcat {
     return request.getServletContext().getAttribute("org.apache.catalina.resources");
   }
 
+  static boolean canDetachResponse(HttpServletRequest request) {
+    return resourcesOf(request) != null && request.getProtocol().equals("HTTP/1.1");
+  }
+
   /**
    * Makes the response complete for its client even while the request's thread goes on. Returns
    * false if that is not possible.
    */
   static boolean tryDetachResponse(
       HttpServletRequest request, HttpServletResponse response, int status) {
-    if (resourcesOf(request) == null
-        || !request.getProtocol().equals("HTTP/1.1")
-        || response.isCommitted()) {
+    if (!canDetachResponse(request) || response.isCommitted()) {
       return false;
     }
     // The next request on this connection would wait for the thread, and may belong to the same
