@@ -33,7 +33,7 @@ test.skipIf(isMissing("postgres"))(
     await page.terminal.save(pom.replace("<dependencies>", `$&${FOR_TESTS}`), "pom.xml");
     const testing = `TEST_DATABASE_URL=${postgres.urlOf("orders_test")} SPRING_DATASOURCE_URL=jdbc:postgresql://$server/orders_test`;
     expect(await page.terminal.run(`unset CLASSPATH; ${testing} mvn --batch-mode test`)).toContain(
-      "Tests run: 2, Failures: 0, Errors: 0",
+      "Tests run: 3, Failures: 0, Errors: 0",
     );
   },
 );
