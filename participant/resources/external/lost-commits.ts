@@ -7,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { TransactionId } from "../../../protocols/index.ts";
 import type { Log } from "../../../runtime/base/telemetry/logs/index.ts";
 import type { ReplayedRow, SqliteJournal } from "../../../runtime/journal/index.ts";
+import { receiptsBefore } from "../../tables/index.ts";
 import { unpackBranch } from "./branch.ts";
 import type { Inheritance } from "./inheritance.ts";
 import { transactionOf } from "./parts.ts";
@@ -39,6 +40,8 @@ interface Commit {
   readonly key?: string;
   readonly caller?: string;
   readonly convoy?: true;
+  /** It has handled messages, which come again (lost-receipts.ts). */
+  readonly batch?: true;
   /** The ids under which it was prepared. The log has them only where the copy has some: then those that it lacks. */
   readonly parts?: readonly string[];
 }
@@ -187,5 +190,8 @@ function commitOf({ transaction, redo }: Vote): Commit[] {
       { transaction: isConvoy ? change.values.transaction : transaction, key, ...(caller !== "" && { caller }), parts },
     ];
   });
-  return keyed.length > 0 ? keyed : [{ transaction, ...(isConvoy && { convoy: true }), parts }];
+  const isBatch = receiptsBefore(changes).length > 0;
+  return keyed.length > 0
+    ? keyed
+    : [{ transaction, ...(isConvoy && { convoy: true }), ...(isBatch && { batch: true }), parts }];
 }

@@ -36,7 +36,7 @@ LONGEST_PAUSE_S = 30.0
 # A shorter wait, such as for a restart, gives no warning.
 UNREPORTED_S = 3.0
 # These errors end a consumer that has been served before. After others it waits, since a node may come back.
-HOPELESS = ("PARTICIPANT_RETIRED", "INVALID_REQUEST", "NOT_AVAILABLE")
+HOPELESS = ("PARTICIPANT_RETIRED", "INVALID_REQUEST", "NOT_AVAILABLE", "CONSUMER_STOPPED")
 
 
 class Stop(Protocol):

@@ -10,7 +10,6 @@ import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { postgresPrograms } from "../../../../lab/bench/databases/postgres-server.ts";
 import { randomFor } from "../../../../lab/random.ts";
 import { connect } from "../../../../node/client/index.ts";
 import { freePorts } from "../../../../runtime/host/process/ports.ts";
@@ -81,7 +80,8 @@ async function openService(name: "shop" | "warehouse", { directory, coordinator,
     await inTurn(async (open) => ((session = null), open?.end()));
   };
   onTestFinished(() => stop().then(() => void application.close().closeAllConnections()));
-  const tool = (program: string, ...words: string[]) => promisify(execFile)(join(postgresPrograms()!, program), words);
+  const programs = String(await server?.sql("", "SELECT setting FROM pg_config WHERE name = 'BINDIR'"));
+  const tool = (program: string, ...words: string[]) => promisify(execFile)(join(programs, program), words);
   await server?.create(database);
   session = await openSession(url);
   for (const sql of [...TABLES, outboxDefinition(server === null ? "sqlite" : "postgres")]) await session.query(sql);
@@ -169,14 +169,15 @@ test.for(cases)(
     await flow();
     const client = connect(address);
     onTestFinished(() => client.close());
-    const auditing = client.consume<{ order: string }>(
-      "t",
-      { at: "shop", as: "audit", lanes: 2, onNotice: () => {} },
-      async (messages, tx) => {
+    // A consumer without an inbox would make a restored shop park its messages.
+    if (of.victim === "warehouse") {
+      const ending = new AbortController();
+      const options = { at: "shop", as: "audit", lanes: 2, signal: ending.signal, onNotice: () => {} };
+      const auditing = client.consume<{ order: string }>("t", options, async (messages, tx) => {
         for (const { body } of messages) await tx.on("warehouse").sql("INSERT INTO audit VALUES (?)", [body.order]);
-      },
-    );
-    auditing.catch(() => undefined);
+      });
+      onTestFinished(() => (ending.abort(), auditing));
+    }
     await flow();
 
     const victim = of.victim === "shop" ? shop : warehouse;
