@@ -237,8 +237,8 @@ export class LocalTransactions implements TransactionService {
     }
   }
 
-  async join(caller: Caller, ticket: string): Promise<JoinedTicket> {
-    return this.coordinator.interactiveCalls.parties.join(this.senderOf(caller), ticket);
+  async join(caller: Caller, ticket: string, requestId = ""): Promise<JoinedTicket> {
+    return this.coordinator.interactiveCalls.parties.join(this.senderOf(caller), ticket, requestId);
   }
 
   async leave(caller: Caller, request: LeaveRequest): Promise<TransactionOutcome | null> {

@@ -13,7 +13,7 @@ export function routed(
     submit: async (caller, request) => of(request.transaction).submit(caller, request),
     begin: (caller, request) => local.begin(caller, request),
     execute: async (caller, request) => of(request.transaction).execute(caller, request),
-    join: async (caller, ticket) => of(checkTicket(ticket)).join(caller, ticket),
+    join: async (caller, ticket, requestId) => of(checkTicket(ticket)).join(caller, ticket, requestId),
     leave: async (caller, request) => of(checkTicket(request.ticket)).leave(caller, request),
     commit: async (caller, request) => of(request.transaction).commit(caller, request),
     abort: async (caller, transaction) => of(transaction).abort(caller, transaction),

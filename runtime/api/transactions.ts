@@ -196,8 +196,8 @@ export interface TransactionService {
   begin(caller: Caller, request: BeginRequest): Promise<Begun>;
   /** Executes operations in a participant's branch of an open transaction. */
   execute(caller: Caller, request: ExecuteRequest): Promise<Executed>;
-  /** Joins another caller's open transaction. A second join with the same ticket aborts it. */
-  join(caller: Caller, ticket: string): Promise<JoinedTicket>;
+  /** Joins another caller's open transaction. A second join with the same ticket aborts it, unless both have one `requestId`. */
+  join(caller: Caller, ticket: string, requestId?: string): Promise<JoinedTicket>;
   /** Ends the work of a ticket's holder. @returns the outcome if the transaction has aborted; null: it is open */
   leave(caller: Caller, request: LeaveRequest): Promise<TransactionOutcome | null>;
   /** Commits an open transaction; for a finished one, returns its outcome. */

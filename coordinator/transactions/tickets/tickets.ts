@@ -41,6 +41,8 @@ export interface GivenTicket {
   state: "given" | "joined" | "left";
   /** The name of the caller who has joined. */
   holder: string;
+  /** The hash of the request that has joined, if that may be repeated. */
+  joinedBy?: string | undefined;
   /** Whether its participant waits for a transaction that has called `nemcon.join`. */
   joinsInSql: boolean;
   /** Whether its participant can wait for a part whose PREPARE is under way. */
@@ -240,8 +242,10 @@ export class Tickets {
   }
 
   /** @throws NemconError TICKET_REFUSED */
-  join(text: string, holder: string): { readonly open: OpenTransaction; readonly ticket: GivenTicket } {
+  join(text: string, holder: string, requestId = ""): { readonly open: OpenTransaction; readonly ticket: GivenTicket } {
     const { open, ticket } = this.find(text);
+    const request = requestId === "" ? undefined : hashOfTicket(`${holder} ${requestId}`);
+    if (request !== undefined && request === ticket.joinedBy) return { open, ticket };
     if (open.isEnding) throw refused(`The commit of ${open.id} has started.`);
     if (ticket.isReturned) throw refused("The caller has returned this ticket as unused.");
     if (ticket.state !== "given") {
@@ -252,7 +256,7 @@ export class Tickets {
       this.abort(open, this.accidents.causeFor(open, cause));
       throw refused(`This ticket was joined before, so ${open.id} is aborted.`);
     }
-    [ticket.state, ticket.holder] = ["joined", holder];
+    [ticket.state, ticket.holder, ticket.joinedBy] = ["joined", holder, request];
     this.options.openTransactions.touch(open);
     return { open, ticket };
   }

@@ -102,11 +102,11 @@ export class AnyCoordinator implements TransactionService {
   }
 
   /** The holder's work has to find the coordinator too, while another one is down. */
-  async join(caller: Caller, ticket: string): Promise<JoinedTicket> {
+  async join(caller: Caller, ticket: string, requestId?: string): Promise<JoinedTicket> {
     const id = checkTicket(ticket);
     const { answer, from } = await this.coordinators.aboutWhere(
       id,
-      (one) => one.join(caller, ticket),
+      (one) => one.join(caller, ticket, requestId),
       deadlineOf(caller),
     );
     this.coordinators.learn(id, from);

@@ -5,7 +5,12 @@ import { limits } from "../../base/values/index.ts";
 import { LONGEST_TIMER_MS } from "../../base/timers/index.ts";
 import { anyText, compiled, expected, fields, read, text, whole } from "./reading.ts";
 
+/** A text that explains an abort is cut where it is used. Its only limit here is that of the request. */
 const optional = anyText.default("");
+/** A server keeps names and addresses for some seconds. */
+const NAME = [limits.nameLength, `expected at most ${limits.nameLength} characters`] as const;
+const [name, optionalName] = [text.max(...NAME), anyText.max(...NAME).default("")];
+const LONGEST_ADDRESS = 2_048;
 const flag = z.boolean(expected("true or false"));
 const leftMs = whole(LONGEST_TIMER_MS)
   .min(1, expected("at least 1"))
@@ -39,11 +44,11 @@ const past = z.object({
 });
 const run = kept(
   z.object({
-    transaction: text,
-    participant: anyText,
-    ticket: anyText,
+    transaction: name,
+    participant: optionalName,
+    ticket: optionalName,
     isHeld: flag.default(false),
-    process: anyText,
+    process: optionalName,
     isKeyed: flag,
     step: whole(),
     began: whole(),
@@ -52,22 +57,27 @@ const run = kept(
   }),
 ).describe("The field `run` of the begin's answer.");
 
-const target = { participant: text, address: text.describe("The origin or the name that the application calls.") };
+const target = {
+  participant: name,
+  address: text
+    .max(LONGEST_ADDRESS, `expected at most ${LONGEST_ADDRESS} characters`)
+    .describe("The origin or the name that the application calls."),
+};
 const answer = {
   status: whole(999),
   headers: z.record(z.string(), anyText).default({}).describe("Those that begin with `nemcon-`, in lower case."),
 };
 
 const runBegin = fields({
-  participant: optional.describe("That of the package's own database; default: it has none."),
+  participant: optionalName.describe("That of the package's own database; default: it has none."),
   process: text.max(100).describe("A random name of the package's process."),
   leftMs,
   key: anyText.min(1, "the idempotency key is empty: give the transaction one, or leave it out").default(""),
-  keyAt: optional.describe("The participant that stores the key; default: the package's own."),
+  keyAt: optionalName.describe("The participant that stores the key; default: the package's own."),
   fingerprint: anyText.optional().describe("Describes the key's request, so that another one gets KEY_REUSED."),
-  protocol: optional,
+  protocol: optionalName,
   attempts,
-  shared: listOf(text).describe("The participants at which all calls share one database session."),
+  shared: listOf(name).describe("The participants at which all calls share one database session."),
   calls: listOf(fields(target)).describe("The calls that the work is expected to make. Each gets a ticket."),
   past: kept(past).nullable().default(null).describe("For a rerun: the field `past` of the previous answer."),
   joins: fields({
@@ -82,8 +92,8 @@ const runBegin = fields({
 
 const reportedCall = fields({
   ...target,
-  ticket: text,
-  method: text,
+  ticket: name,
+  method: name,
   path: optional,
   accept: optional.describe("The call's header Nemcon-Accept."),
   probe: fields(answer).optional(),
@@ -96,7 +106,7 @@ const runTicket = fields({
   leftMs,
   ...target,
   calls: whole().default(0).describe("How many calls came before."),
-  method: optional,
+  method: optionalName,
   path: optional,
   setbacks: listOf(reportedCall).describe("The earlier calls that have ended without a plain 2xx."),
 });
@@ -105,7 +115,7 @@ const runReport = fields({
   run,
   leftMs: whole(LONGEST_TIMER_MS).describe("The time that the work has left, in milliseconds; 0: it is over."),
   calls: listOf(reportedCall),
-  unused: listOf(text).describe("The tickets that no call has taken."),
+  unused: listOf(name).describe("The tickets that no call has taken."),
   failure: optional.describe("Why the package's own part has failed, as in the header Nemcon-Failure."),
   isClosing: flag.default(false).describe("The package has reported without awaiting the PREPARE of its own part."),
   threw: optional.describe("The type of the error with which the work has ended."),

@@ -56,7 +56,7 @@ export function transactionHandlers(
       Abort: answered(async ({ transaction }, call) => ({
         outcome: outcomeMessage(await service.abort(callerOf(call), transaction)),
       })),
-      Join: answered(({ ticket }, call) => service.join(callerOf(call), ticket)),
+      Join: answered(({ ticket, requestId }, call) => service.join(callerOf(call), ticket, requestId)),
       Leave: answered(async (request, call) => {
         const outcome = await service.leave(callerOf(call), request);
         return { outcome: outcome && outcomeMessage(outcome) };

@@ -153,10 +153,10 @@ export function operationToProto(operation: BranchOperation): proto.Operation {
       const { kind: _, ...fence } = operation;
       return { fence };
     }
-    case "ticket":
-      return {
-        ticket: { failed: operation.failure, ...(operation.afterClosing && { afterClosing: operation.afterClosing }) },
-      };
+    case "ticket": {
+      const { failure: failed, afterClosing, requestId } = operation;
+      return { ticket: { failed, ...(afterClosing && { afterClosing }), ...(requestId && { requestId }) } };
+    }
     default:
       return operation satisfies never;
   }
@@ -226,7 +226,7 @@ function operationFromProto(operation: proto.Operation__Output): BranchOperation
   if (forget) return { kind: "forget", ...forget };
   if (lease) return { kind: "lease", ...lease, keepMs: Number(lease.keepMs), token: Number(lease.token) };
   if (fence) return { kind: "fence", ...fence, token: Number(fence.token) };
-  return ticket ? ticketOperation(ticket.failed, ticket.afterClosing) : null;
+  return ticket ? ticketOperation(ticket.failed, ticket.afterClosing, ticket.requestId) : null;
 }
 
 /** @throws NemconError INVALID_REQUEST */

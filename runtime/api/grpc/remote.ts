@@ -91,8 +91,8 @@ export class RemoteTransactions implements TransactionService {
     return { results: results.map(resultFromProto), outcome: outcome && outcomeFrom(outcome) };
   }
 
-  join(caller: Caller, ticket: string): Promise<JoinedTicket> {
-    return this.connection.call(coordinator.Join, { ticket }, caller);
+  join(caller: Caller, ticket: string, requestId = ""): Promise<JoinedTicket> {
+    return this.connection.call(coordinator.Join, { ticket, requestId }, caller);
   }
 
   async leave(caller: Caller, request: LeaveRequest): Promise<TransactionOutcome | null> {

@@ -1,9 +1,9 @@
 /** The endpoints by which a package begins and ends the runs of its work. It repeats a request whose problem is `retryable`. */
 
-import { Hono } from "hono";
+import { Hono, type Context } from "hono";
 import { NemconError, type Reason } from "../../base/errors/index.ts";
 import { readRunBegin, readRunReport, readRunTicket } from "../document/index.ts";
-import { Runs, type TransactionService } from "../index.ts";
+import { Runs, type Repeat, type TransactionService } from "../index.ts";
 import { answer, bodyOf, callerOf, originIn } from "./exchange.ts";
 import { problemOf } from "./problem.ts";
 
@@ -21,11 +21,15 @@ export function runEndpoints(service: TransactionService): Hono {
     return answer(context, { ...problem, body: { ...problem.body, retryable } });
   });
   endpoints.post("/", async (context) => {
-    const request = { ...readRunBegin(await bodyOf(context), BODY), origin: originIn(context) };
+    const request = {
+      ...readRunBegin(await bodyOf(context), BODY),
+      origin: originIn(context),
+      repeat: repeatIn(context),
+    };
     return context.json(await runs.begin(callerOf(context, request.leftMs), request));
   });
   endpoints.post("/ticket", async (context) => {
-    const request = readRunTicket(await bodyOf(context), BODY);
+    const request = { ...readRunTicket(await bodyOf(context), BODY), id: repeatIn(context).id };
     return context.json(await runs.ticket(callerOf(context, request.leftMs), request));
   });
   endpoints.post("/end", async (context) => {
@@ -33,4 +37,15 @@ export function runEndpoints(service: TransactionService): Hono {
     return context.json(await runs.end(callerOf(context, report.leftMs), report));
   });
   return endpoints;
+}
+
+/** @throws NemconError INVALID_REQUEST */
+function repeatIn({ req }: Context): Repeat {
+  const header = req.header("Nemcon-Repeat");
+  if (header === undefined) return { id: "", unanswered: 0, ageMs: 0 };
+  const [, id, unanswered, ageMs] = /^([\w-]{1,64}) (\d{1,6}) (\d{1,10})$/.exec(header) ?? [];
+  if (id !== undefined) return { id, unanswered: Number(unanswered), ageMs: Number(ageMs) };
+  const form =
+    "a random id, the number of unanswered copies, and the milliseconds since the first one, as in 3f9c2a 0 0";
+  throw new NemconError("INVALID_REQUEST", `The header Nemcon-Repeat needs ${form}.`);
 }

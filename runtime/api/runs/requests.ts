@@ -29,7 +29,18 @@ export interface RunState {
   readonly past: PastRuns;
 }
 
+/** The header Nemcon-Repeat, by which a package may send a request several times. */
+export interface Repeat {
+  /** The same in each copy; empty: the request has no such header. */
+  readonly id: string;
+  /** How many earlier copies have got no answer from nemcon. */
+  readonly unanswered: number;
+  /** The time since the first one was sent. */
+  readonly ageMs: number;
+}
+
 export interface RunBegin {
+  readonly repeat?: Repeat;
   readonly participant: string;
   readonly process: string;
   readonly leftMs: number;
@@ -51,6 +62,8 @@ export interface RunBegin {
 }
 
 export interface RunTicketRequest extends CallTarget {
+  /** As in `Repeat`. */
+  readonly id?: string;
   readonly run: RunState;
   readonly leftMs: number;
   /** How many calls the run has made before. */

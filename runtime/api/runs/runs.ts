@@ -13,13 +13,14 @@ import {
   Proofs,
   ticketOperation,
 } from "../../base/values/index.ts";
-import { aborted, withAnswer, type Aborted, type TransactionOutcome } from "../outcome.ts";
+import { aborted, unknown, withAnswer, type Aborted, type TransactionOutcome } from "../outcome.ts";
 import { afterAbort, NO_RUNS, type AbortedRun } from "../reruns.ts";
 import type { Caller, TransactionService } from "../transactions.ts";
 import { RunOverlaps } from "./overlaps.ts";
 import type {
   CallTarget,
   CallTicket,
+  Repeat,
   RunBegin,
   RunEnded,
   RunOpened,
@@ -28,6 +29,9 @@ import type {
   RunTicketRequest,
 } from "./requests.ts";
 import { isFutile, verdictOn, type Objection } from "./verdict.ts";
+
+/** More than the way of a request and the difference of two servers' clocks usually come to. */
+const COPY_LEAD_MS = 100;
 
 export class Runs {
   private readonly service: TransactionService;
@@ -52,7 +56,7 @@ export class Runs {
       openTimeoutMs: leftMs,
       initiator: "",
       client: "",
-      since: past.since,
+      since: key === "" ? past.since : beforeEarlierCopies(past.since, request.repeat),
       origin: request.origin ?? null,
       key,
       keyAt: request.keyAt || (key === "" ? "" : participant),
@@ -89,10 +93,11 @@ export class Runs {
   private async join(caller: Caller, request: RunBegin, joins: NonNullable<RunBegin["joins"]>) {
     const { ticket, call } = joins;
     const isHeld = joins.isHeld === true;
+    const id = request.repeat?.id ?? "";
     const { step, isKeyed = false } = progressIn(call);
     // Each request for a ticket checks the holder.
     const held = { transaction: checkTicket(ticket), participant: request.participant, leftMs: 0 };
-    const { transaction, participant, leftMs = 0 } = isHeld ? held : await this.service.join(caller, ticket);
+    const { transaction, participant, leftMs = 0 } = isHeld ? held : await this.service.join(caller, ticket, id);
     const { process } = request;
     const run = {
       transaction,
@@ -107,7 +112,7 @@ export class Runs {
       past: NO_RUNS,
     };
     const tickets = request.calls.map((target, calls) =>
-      this.ticket(caller, { ...target, run, leftMs: leftMs || request.leftMs, calls }),
+      this.ticket(caller, { ...target, run, leftMs: leftMs || request.leftMs, calls, id: id && `${id} ${calls}` }),
     );
     return { next: "work", transaction, run: JSON.stringify(run), tickets: await Promise.all(tickets) } as const;
   }
@@ -115,7 +120,7 @@ export class Runs {
   /** For a call that the begin has not expected. @throws NemconError, NOT_ACTIVE if the transaction has ended */
   async ticket(caller: Caller, request: RunTicketRequest): Promise<CallTicket> {
     if (isFutile(request)) return { ticket: "none", call: "", probe: false, isFutile: true };
-    const { results, outcome } = await this.tell(caller, request.run, request.participant, "");
+    const { results, outcome } = await this.tell(caller, request.run, request.participant, "", request.id);
     if (outcome === null) return this.describe(request, String(results[0]?.rows[0]?.[0]));
     const why = outcome.kind === "aborted" ? `it has aborted with ${outcome.reason}` : "it has ended";
     throw new NemconError("NOT_ACTIVE", `${request.run.transaction} gives no ticket, since ${why}.`);
@@ -151,12 +156,13 @@ export class Runs {
     if (run.ticket !== "")
       return run.isHeld === true ? null : service.leave(caller, { ticket: run.ticket, failed: "" });
     if (!run.isKeyed || value.length <= limits.keyValueLength)
-      return service.commit(caller, {
-        transaction: run.transaction,
-        timeoutMs: leftMs,
-        value: run.isKeyed ? value : "",
-        isClosing,
-      });
+      return service
+        .commit(caller, { transaction: run.transaction, timeoutMs: leftMs, value: run.isKeyed ? value : "", isClosing })
+        .catch((thrown: unknown) => {
+          // Another copy of this report is at work, and its package is to ask again.
+          if (NemconError.is(thrown, "NOT_ACTIVE")) return unknown(run.transaction, thrown.message);
+          throw thrown;
+        });
     const outcome = await service.abort(caller, run.transaction);
     const detail = `The work's result has ${value.length} characters as JSON, and with an idempotency key it may have at most ${limits.keyValueLength}. Return a reference to it.`;
     return outcome.kind === "aborted" ? { ...outcome, detail } : outcome;
@@ -179,8 +185,8 @@ export class Runs {
   }
 
   /** @param failure empty: it asks for a ticket */
-  private tell(caller: Caller, { transaction, ticket }: RunState, participant: string, failure: string) {
-    const operations = [ticketOperation(failure)];
+  private tell(caller: Caller, { transaction, ticket }: RunState, participant: string, failure: string, id = "") {
+    const operations = [ticketOperation(failure, "", id)];
     return this.service.execute(caller, { transaction, participant, operations, timeoutMs: 0, last: false, ticket });
   }
 
@@ -192,6 +198,18 @@ export class Runs {
       probe: this.proofs.needsProbe(participant, addressOf(run, request), ticket),
     };
   }
+}
+
+/**
+ * An earlier copy of a begin may have taken the key, at any server, and nobody will end its transaction. So each copy counts
+ * as older than those before it, which then give way (runtime/engine/locks/order.ts).
+ *
+ * @returns as `BeginRequest.since`
+ */
+function beforeEarlierCopies(since: number, repeat?: Repeat): number {
+  if (repeat === undefined || repeat.unanswered === 0) return since;
+  const first = since === 0 ? (Date.now() - repeat.ageMs) * 1_000 : since;
+  return first - repeat.unanswered * COPY_LEAD_MS * 1_000;
 }
 
 function unlessBug(thrown: unknown): null {

@@ -172,6 +172,8 @@ export interface TicketOperation {
   readonly failure: string;
   /** In a caller's request for a ticket: an earlier ticket, whose part must no longer be closing. No participant gets it. */
   readonly afterClosing?: string;
+  /** In a caller's request for a ticket: its repeats have the same one, and get the same ticket. No participant gets it. */
+  readonly requestId?: string;
 }
 
 /** An operation on nemcon's own tables in the participant's database (participant/tables). */

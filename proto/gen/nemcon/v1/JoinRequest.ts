@@ -4,8 +4,10 @@
 
 export interface JoinRequest {
   'ticket'?: (string);
+  'requestId'?: (string);
 }
 
 export interface JoinRequest__Output {
   'ticket': (string);
+  'requestId': (string);
 }

@@ -5,9 +5,11 @@
 export interface TicketOperation {
   'failed'?: (string);
   'afterClosing'?: (string);
+  'requestId'?: (string);
 }
 
 export interface TicketOperation__Output {
   'failed': (string);
   'afterClosing': (string);
+  'requestId': (string);
 }

@@ -69,13 +69,14 @@ export function withoutTickets(text: string): string {
 }
 
 /** The operation as callers send it. @param failure absent or empty: it asks for a ticket */
-export function ticketOperation(failure = "", afterClosing = ""): TicketOperation {
+export function ticketOperation(failure = "", afterClosing = "", requestId = ""): TicketOperation {
   return {
     kind: "ticket",
     act: failure === "" ? "give" : "fail",
     hash: "",
     failure,
     ...(afterClosing && { afterClosing }),
+    ...(requestId && { requestId }),
   };
 }
 
