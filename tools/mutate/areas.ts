@@ -321,6 +321,10 @@ export const areas: Readonly<Record<string, Area>> = {
     sources: ["participant/tables/consumers.ts", "participant/messaging/{all-lanes,behind-parked,retries}.ts"],
     tests: ["test/participant/messaging"],
   },
+  receipts: {
+    sources: ["participant/tables/receipts.ts"],
+    tests: ["test/participant/messaging/receipts.test.ts", "test/coordinator/api/receipts.test.ts"],
+  },
   "at-once": {
     sources: [
       "sidecar/relay/at-once.ts",
