@@ -63,7 +63,7 @@ class Gateway:
         with socket.create_server(("127.0.0.1", 0)) as listener:
             self.closed_url = f"http://127.0.0.1:{listener.getsockname()[1]}"
         services = {f"{self.url}/api/": "nobody", f"{self.url}/api/stock": "stock", self.closed_url: "stock"}
-        self.service = enlist(self.engine, participant="stock", independent_calls=True, services=services)
+        self.service = enlist(self.engine, participant="stock", independent_calls=True, services=services, strict=True)
         self.stock = f"{self.url}/api/stock"
 
     def run(self, sql: str) -> None:

@@ -40,6 +40,7 @@ from stacks import (
     url_for,
     urlopen,
 )
+from starlette.routing import Route, Router
 
 import nemcon
 from nemcon._core.response import has_graphql_errors, response_of
@@ -113,7 +114,7 @@ def test_a_get_without_its_ticket_reports_a_refused_write_that_it_has_caught(sta
     assert [get(lambda: stack.auto("SELECT 1")), get(write), sold()] == [(200, False), (500, True), []]
 
 
-@pytest.mark.parametrize("framework", ["flask", "a stream of flask", "fastapi"])
+@pytest.mark.parametrize("framework", ["flask", "a stream of flask", "fastapi", "a router of fastapi"])
 def test_a_route_outside_the_middleware_does_not_write_with_a_ticket(sync_api: Alchemy, framework: str) -> None:
     def outer() -> str:
         with nemcon.outside():
@@ -124,10 +125,12 @@ def test_a_route_outside_the_middleware_does_not_write_with_a_ticket(sync_api: A
             return str(refusal)
         return "written"
 
-    app: Any = fastapi.FastAPI() if framework == "fastapi" else flask.Flask(__name__)
+    app: Any = fastapi.FastAPI() if "fastapi" in framework else flask.Flask(__name__)
     sync_api.service.wsgi(flask.Flask("the one that joins"))
     app.post("/outer")((lambda: (outer() for _ in "1")) if "stream" in framework else outer)
-    url = (serve_asgi if framework == "fastapi" else serve_wsgi)(app)
+    if "router" in framework:
+        app = Router([Route("/outer", lambda _: fastapi.Response(outer()), methods=["POST"])])
+    url = (serve_asgi if "fastapi" in framework else serve_wsgi)(app)
 
     def post(headers: dict[str, str]) -> tuple[str, list[str]]:
         with urlopen(Request(f"{url}/outer", method="POST", headers=headers)) as response:
@@ -386,7 +389,7 @@ def test_work_outlasts_an_outage_of_hours(monkeypatch: pytest.MonkeyPatch, caplo
 @pytest.mark.parametrize("kind", ["hook", "task"])
 def test_a_shutdown_waits_for_late_work(kind: str) -> None:
     engine = create_async_engine(url_for("asyncpg"))
-    service = enlist(engine, wait_s=NEVER_S)
+    service = enlist(engine, wait_s=NEVER_S, strict=True)
     is_stopping = threading.Event()
     answered = asyncio.Event()
 

@@ -323,6 +323,7 @@ def test_each_call_names_its_step_and_the_time_that_is_left(sync_api: Alchemy) -
         tx.on("stock").invite(lambda ticket: urlopen(Request(url, headers=tx.headers(ticket))).close())
         tx.on("stock").fetch(Request(f"{url}/further"))
 
+    sync_api.configure(strict=True)
     url = serve_wsgi(sync_api.service.wsgi(app))
     transact(work)
     assert [step for step, _ in headers] == ["step=1", "step=2", "step=3"]
@@ -334,6 +335,7 @@ def test_a_lock_wait_that_an_abort_cancels_gives_no_warning(
     sync_api: Alchemy, waits_at: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     callees = []
+    sync_api.configure(strict=True)
 
     async def app(_: Any, __: Any, send: Any) -> None:
         if waits_at == "background task":

@@ -38,7 +38,7 @@ def serve(plain: bool) -> str:
         start("200 OK", [])
         return []
 
-    return f"{serve_wsgi(enlist(engine, plain=plain).wsgi(sell))}/{uuid.uuid4()}"
+    return f"{serve_wsgi(enlist(engine, plain=plain, strict=True).wsgi(sell))}/{uuid.uuid4()}"
 
 
 @pytest.mark.parametrize("client", POSTS)

@@ -4,11 +4,17 @@ import asyncio
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from contextvars import copy_context
 from typing import Any
 
+import fastapi
+import flask
 import pytest
 from sqlalchemy import event
 from stacks import Alchemy, Stack, sell, serve_wsgi, sold
+from starlette.middleware.cors import CORSMiddleware
+from werkzeug.middleware.dispatcher import DispatcherMiddleware
+from werkzeug.middleware.proxy_fix import ProxyFix
 
 import nemcon
 
@@ -30,6 +36,7 @@ END = {"type": "http.response.body"}
 )
 def test_only_a_whole_response_below_500_prepares(sync_api: Alchemy, messages: list[Any], rows: list[str]) -> None:
     sent = []
+    sync_api.configure(strict=True)
 
     async def app(_: Any, __: Any, send: Any) -> None:
         sync_api.auto(sell("a"))
@@ -56,8 +63,8 @@ def test_the_body_of_a_bare_wsgi_application_belongs_to_its_request(sync_api: Al
         yield b"own"
 
     stack = Stack()
-    stack.url = serve_wsgi(sync_api.service.wsgi(app))
     sync_api.configure(strict=True)
+    stack.url = serve_wsgi(sync_api.service.wsgi(app))
     stack.keeps_meaning("/200", ["a"])
     assert (stack.order("/500"), sold()) == ((500, "own"), [])
     assert stack.order("/200?refused")[1].startswith("INVALID_REQUEST LISTEN")
@@ -65,6 +72,7 @@ def test_the_body_of_a_bare_wsgi_application_belongs_to_its_request(sync_api: Al
 
 def test_a_handler_does_not_get_its_clients_nemcon_accept(sync_api: Alchemy) -> None:
     seen: list[Any] = []
+    sync_api.configure(strict=True)
 
     async def asgi(request: Any, *_: Any) -> None:
         seen.append(request["headers"])
@@ -130,8 +138,56 @@ def test_a_ticket_that_is_in_use_is_named(sync_api: Alchemy) -> None:
 
 def test_a_plain_wsgi_body_is_passed_on_as_it_is(sync_api: Alchemy) -> None:
     """A server looks at the body's type and length, as for sendfile."""
-    body = [b"a"]
-    assert sync_api.service.wsgi(lambda *_: body)({}, None) is body
+    body, app = [b"a"], flask.Flask(__name__)
+    assert sync_api.service.wsgi(lambda *_: app and body)({}, None) is body
+
+
+def test_an_application_without_a_guard_is_refused_at_the_start(sync_api: Alchemy) -> None:
+    def bare(*_: Any) -> Any: ...
+
+    def around(app: Any) -> Any:
+        return lambda *request: app(*request)
+
+    for wrap in (sync_api.service.wsgi, sync_api.service.asgi):
+        for app in (bare, around(bare), ProxyFix(bare), CORSMiddleware(bare)):
+            with pytest.raises(nemcon.NemconError, match=r"CONFIG_INVALID.*strict=True"):
+                wrap(app)
+    sync_api.service.wsgi(ProxyFix(around(flask.Flask(__name__).wsgi_app)))
+    api = fastapi.FastAPI()
+    api.add_middleware(around)
+    api.add_middleware(sync_api.service.asgi)
+    api.build_middleware_stack()
+
+
+def test_a_route_beside_an_application_without_a_guard_does_not_write(sync_api: Alchemy) -> None:
+    def app(_: Any, start: Any) -> list[bytes]:
+        sync_api.auto(sell("a"))
+        start("200 OK", [])
+        return []
+
+    sync_api.configure(strict=True)
+    stack = Stack()
+    stack.url = serve_wsgi(DispatcherMiddleware(app, {"/joined": sync_api.service.wsgi(app)}))
+    stack.keeps_meaning("/joined", ["a"])
+    assert (stack.order("/beside", commits=False)[0], sold()) == (500, [])
+
+
+def test_the_next_request_on_a_socket_does_not_pass_for_a_plain_one(sync_api: Alchemy) -> None:
+    kept = []
+
+    async def of_server(*_: Any) -> None:
+        kept.append(copy_context())
+
+    async def app(_: Any, receive: Any, send: Any) -> None:
+        await receive()
+        await send(START)
+
+    sync_api.configure(strict=True)
+    asyncio.run(sync_api.service.asgi(app)({"type": "http", "headers": []}, of_server, of_server))
+    for context in kept:
+        with pytest.raises(nemcon.NemconError, match="in no request"):
+            context.run(sync_api.auto, sell("a"))
+    assert (len(kept), sold()) == (2, [])
 
 
 @pytest.mark.parametrize(("dies", "checkouts"), [(False, 1), (True, 2)])

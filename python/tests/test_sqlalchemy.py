@@ -191,6 +191,7 @@ def test_a_caller_that_has_gone_leaves_nothing_prepared(sync_api: Alchemy) -> No
         request = {"type": "http", "headers": [(b"nemcon-ticket", ticket.encode())]}
         await sync_api.service.asgi(app)(request, messages.get, messages.put)
 
+    sync_api.configure(strict=True)
     with pytest.raises(nemcon.TransactionAborted, match="rolled back"):
         nemcon.transact(lambda tx: tx.on("stock").invite(lambda ticket: asyncio.run(call(ticket))))
 

@@ -39,7 +39,8 @@ from ._core.source import Borrowed, Isolation, Options, PoolSettings, Redirect, 
 from ._core.threads import follow_threads
 from ._errors import NemconError
 from ._requests import middleware as _middleware
-from ._requests.middleware import WsgiApp
+from ._requests.frameworks import patch_loaded_frameworks
+from ._requests.middleware import AsgiApp, WsgiApp
 from ._routes.sqlite_driver import begins_late, has_autocommit, take_control, why_too_old
 from ._scope.dbapi import Cursor, StandIn
 from ._scope.loan import Loan
@@ -135,8 +136,13 @@ def _why_cannot_join(engine: Engine) -> str | None:
 class Service(BlockingService):
     def __init__(self, source: Source) -> None:
         super().__init__(lambda: source)
-        # Wraps an ASGI application. Starlette and FastAPI take it in `add_middleware`.
-        self.asgi = _middleware.asgi_class(source, _entered)
+        self._asgi = _middleware.asgi_class(source, _entered)
+
+    @property
+    def asgi(self) -> Callable[[AsgiApp], AsgiApp]:
+        """Wraps an ASGI application. Starlette and FastAPI take it in `add_middleware`, and call it only later."""
+        patch_loaded_frameworks()
+        return self._asgi
 
     async def drain(self) -> None:
         """Waits for the work that follows decisions. The ASGI middleware does so when its server shuts down."""

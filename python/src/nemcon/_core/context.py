@@ -129,6 +129,10 @@ ticket_arrival: ContextVar[threading.Event | None] = ContextVar("nemcon_arrival"
 @contextmanager
 def arriving(has_ticket: bool) -> Iterator[None]:
     """The event says that the request has joined, or has ended."""
+    if has_ticket and precedes_join():
+        # An application around this one has the event.
+        yield
+        return
     ended = threading.Event() if has_ticket else None
     token = ticket_arrival.set(ended)
     try:

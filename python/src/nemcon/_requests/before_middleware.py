@@ -6,10 +6,40 @@ since the probe of another route proves the whole address.
 import functools
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from importlib import import_module
+from types import FunctionType, MethodType
 from typing import Any
 
 from .._core.context import arriving, precedes_join
+from .._errors import NemconError
+
+UNGUARDED = (
+    "nemcon's middleware finds no application of Flask, FastAPI or Starlette in {}, so it can't see a route beside it, "
+    "whose write under a ticket would commit alone. Give enlist the option strict=True, which refuses such writes, "
+    "and run the writes of jobs and migrations in nemcon.outside()."
+)
+
+# The classes of the applications whose every request passes `arriving`.
+_guarded: list[type] = []
+
+
+def require_guarded(app: object) -> None:
+    if not _leads_to_guarded(app, set()):
+        raise NemconError("CONFIG_INVALID", UNGUARDED.format(getattr(app, "__name__", type(app).__name__)))
+
+
+def _leads_to_guarded(app: object, seen: set[int]) -> bool:
+    """Other middleware may lie in between, and holds its application in an attribute or a closure."""
+    kind = type(app)
+    if id(app) in seen or not callable(app) or issubclass(kind, type):
+        return False
+    seen.add(id(app))
+    held = [app.__self__] if isinstance(app, MethodType) else list(getattr(app, "__dict__", {}).values())
+    for cell in (app.__closure__ or ()) if isinstance(app, FunctionType) else ():
+        with suppress(ValueError):
+            held.append(cell.cell_contents)
+    return issubclass(kind, tuple(_guarded)) or any(_leads_to_guarded(each, seen) for each in held)
 
 
 @functools.cache
@@ -28,6 +58,7 @@ def guard_flask() -> None:
         return closing_iterator(_guarded_chunks(iter(body)), getattr(body, "close", None))
 
     flask.__call__ = guarded
+    _guarded.append(flask)
 
 
 def _guarded_chunks(chunks: Iterator[bytes]) -> Iterator[bytes]:
@@ -40,13 +71,13 @@ def _guarded_chunks(chunks: Iterator[bytes]) -> Iterator[bytes]:
 
 
 @functools.cache
-def guard_starlette() -> None:
-    starlette = import_module("starlette.applications").Starlette
-    call = starlette.__call__
+def guard_asgi(kind: Any) -> None:
+    call = kind.__call__
 
     @functools.wraps(call)
     async def guarded(app: Any, scope: Any, receive: Any, send: Any) -> None:
         with arriving(has_ticket=any(name == b"nemcon-ticket" for name, _ in scope.get("headers", ()))):
             await call(app, scope, receive, send)
 
-    starlette.__call__ = guarded
+    kind.__call__ = guarded
+    _guarded.append(kind)

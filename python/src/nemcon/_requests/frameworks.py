@@ -1,8 +1,9 @@
 """The package imports no framework. An application has imported its own before it asks for the middleware."""
 
 import sys
+from importlib import import_module
 
-from .before_middleware import guard_flask, guard_starlette
+from .before_middleware import guard_asgi, guard_flask
 from .naming import name_in_starlettes_error_page
 from .rendered_exceptions import watch_flask, watch_starlette
 
@@ -15,4 +16,5 @@ def patch_loaded_frameworks() -> None:
     if "starlette" in sys.modules:
         watch_starlette()
         name_in_starlettes_error_page()
-        guard_starlette()
+        guard_asgi(import_module("starlette.applications").Starlette)
+        guard_asgi(import_module("starlette.routing").Router)

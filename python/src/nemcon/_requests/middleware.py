@@ -9,7 +9,7 @@ from functools import partial
 from http.client import responses
 from typing import Any
 
-from .._core.context import ReadOnlyCall, sharing_transactions, without_context, without_ticket
+from .._core.context import ReadOnlyCall, sharing_transactions, within, without_context, without_ticket
 from .._core.lazy import evaluated, finished
 from .._core.source import Source
 from .._core.statuses import may_write
@@ -18,6 +18,7 @@ from .._errors import FAILURE_HEADER, PROBE_TICKET, NemconError, UnknownTicket, 
 from .._gate.progress import progress_in
 from .._scope.caller import Caller
 from .._scope.scope import Scope
+from .before_middleware import require_guarded
 from .frameworks import patch_loaded_frameworks
 from .keyed_middleware import answer_asgi, answer_atomic_asgi, answer_wsgi, asgi_header
 from .keyed_request import Answer, answer_atomically, is_atomic, is_keyed
@@ -130,12 +131,19 @@ def join[T](source: Source, ticket: str | None, work: Callable[[], T]) -> T:
         return value
 
 
+def _check_mounting(source: Source, app: object) -> None:
+    """Nothing tells whether the server calls this middleware, or a router that also has other routes."""
+    patch_loaded_frameworks()
+    if not source.options.strict:
+        require_guarded(app)
+
+
 def asgi_class(source: Source, enter: Enter) -> Callable[[AsgiApp], AsgiApp]:
     """Tools such as Sentry expect a middleware of Starlette to be a class, and replace its `__call__`."""
-    patch_loaded_frameworks()
 
     class NemconMiddleware:
         def __init__(self, app: AsgiApp) -> None:
+            _check_mounting(source, app)
             self.app = app
             self._serve = _asgi(source, enter, app)
 
@@ -153,13 +161,23 @@ async def _draining(source: Source, receive: Any) -> Any:
     return message
 
 
+def _in_no_request(of_server: Any) -> Any:
+    """The server may keep this context for the next requests on its socket, which may not pass the middleware."""
+
+    async def call(*message: Any) -> Any:
+        with within(None):
+            return await of_server(*message)
+
+    return call
+
+
 def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
     async def middleware(request: Any, receive: Any, send: Any) -> None:
         if request["type"] == "lifespan":
             await app(request, lambda: _draining(source, receive), send)
             return
         with asgi_exchange(request).serving():
-            await serve(request, receive, naming_asgi(request, send))
+            await serve(request, _in_no_request(receive), naming_asgi(request, _in_no_request(send)))
 
     async def serve(request: Any, receive: Any, send: Any) -> None:
         ticket = asgi_header(request, b"nemcon-ticket")
@@ -205,9 +223,7 @@ def _asgi(source: Source, enter: Enter, app: AsgiApp) -> AsgiApp:
         held: list[Any] = []
 
         async def listen() -> Any:
-            # The server may keep this context for the next requests on its socket.
-            with without_context():
-                message = await receive()
+            message = await receive()
             if message["type"] == "http.disconnect":
                 scope.fail(NemconError("NOT_ACTIVE", "The caller has closed its connection."))
             return message
@@ -252,7 +268,7 @@ async def _send_asgi(answer: Answer, send: Any) -> None:
 
 
 def wsgi(source: Source, app: WsgiApp) -> WsgiApp:
-    patch_loaded_frameworks()
+    _check_mounting(source, app)
 
     def middleware(environ: dict[str, Any], start_response: Any) -> Iterable[bytes]:
         exchange = wsgi_exchange(environ)
