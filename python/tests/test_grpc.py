@@ -26,6 +26,7 @@ from nemcon.sqlalchemy import enlist
 
 SELL = "/shop.Shop/Sell"
 DIRECT = [("grpc.enable_http_proxy", 0)]
+CODEC: Any = SimpleNamespace(__content_subtype__="proto", encode=lambda text, _: text, decode=lambda text, _: text)
 
 
 class Shop:
@@ -97,8 +98,13 @@ class Shop:
             async with grpc.aio.insecure_channel(self.address, DIRECT) as channel:
                 return await channel.unary_unary(SELL)(text, metadata=metadata)
 
-        if style == "aio":
-            return asyncio.run(call_async())
+        async def by_grpclib() -> Any:
+            host, port = self.address.split(":")
+            async with Channel(host, int(port), codec=CODEC) as channel:
+                return await UnaryUnaryMethod(channel, SELL, bytes, bytes)(text, metadata=metadata)
+
+        if style in ("aio", "grpclib"):
+            return asyncio.run(call_async() if style == "aio" else by_grpclib())
         if style == "future":
             return self.sell.future(text, metadata=metadata).result()
         return self.sell(text, NEVER_S, metadata)
@@ -144,18 +150,31 @@ def test_a_call_follows_its_transaction_and_a_conflict_is_retried(shop: Shop, st
 
 
 def test_grpclib_is_refused_unless_it_is_invited(shop: Shop) -> None:
-    codec: Any = SimpleNamespace(__content_subtype__="proto", encode=lambda text, _: text, decode=lambda text, _: text)
-
-    async def call(metadata: dict[str, str]) -> None:
-        host, port = shop.address.split(":")
-        async with Channel(host, int(port), codec=codec) as channel:
-            await UnaryUnaryMethod(channel, SELL, bytes, bytes)(b"a", metadata=metadata)
-
     with pytest.raises(nemcon.NemconError, match="sent by grpclib"):
-        shop.caller.atomic(lambda: asyncio.run(call({})))
+        shop.caller.atomic(lambda: shop.call("grpclib", b"a"))
     assert sold() == []
-    shop.caller.transact(lambda tx: tx.on("stock").invite(lambda ticket: asyncio.run(call({"nemcon-ticket": ticket}))))
+    shop.caller.transact(
+        lambda tx: tx.on("stock").invite(lambda ticket: shop.call("grpclib", b"a", nemcon_ticket=ticket))
+    )
     assert sold() == ["a"]
+
+
+@pytest.mark.parametrize("style", ["blocking", "future", "aio", "grpclib"])
+def test_the_refusal_of_an_unnamed_call_aborts_even_if_it_is_caught(shop: Shop, style: str, monkeypatch: Any) -> None:
+    def work() -> None:
+        with shop.engine.begin() as connection:
+            connection.exec_driver_sql(sell("order"))
+        with suppress(Exception):
+            shop.call(style, b"a")
+
+    monkeypatch.setattr("nemcon._calls.services.named_services", {})
+    with pytest.raises(nemcon.NemconError, match="Name its address in services"):
+        shop.caller.atomic(work)
+    assert sold() == []
+    # Another program's failure is none of the transaction's.
+    shop.refusals = [StatusCode.INTERNAL]
+    shop.caller.atomic(work)
+    assert sold() == ["order"]
 
 
 @pytest.mark.parametrize("style", ["blocking", "future", "aio"])

@@ -3,6 +3,7 @@
 import functools
 import importlib
 import os
+import sys
 from collections.abc import Mapping
 from contextlib import suppress
 from importlib.util import find_spec
@@ -14,7 +15,8 @@ from .addresses import checked_address, listed_address
 from .call import NamedService
 from .services import named_services
 
-CLIENTS = ("urllib", "urllib3", "httpx", "httpx2", "aiohttp", "grpc", "pycurl", "curl_cffi", "tornado", "grpclib")
+MARKING = ("urllib", "httpx", "httpx2", "aiohttp", "grpc", "grpclib")
+CLIENTS = (*MARKING, "urllib3", "pycurl", "curl_cffi", "tornado")
 MISTAKE = (
     'services must be a dictionary such as {"http://stock:3000": "stock"}. '
     'In place of a participant it takes {"participant": "stock", "probe": False}.'
@@ -31,8 +33,10 @@ def name_services(services: Services | None) -> None:
         if not participant:
             raise NemconError("CONFIG_INVALID", "NEMCON_SERVICES has entries such as stock:8001=stock.")
         named[listed_address(address)] = _named_service(participant)
-    # Without any address the usual clients still mark their writes, which an enlisted service then refuses.
-    _watch_clients(CLIENTS if named else ("urllib", "httpx"))
+    # Without any address the usual clients and the loaded ones still mark their writes, for their callees to refuse.
+    for package in CLIENTS:
+        if named or package in ("urllib", "httpx") or (package in MARKING and package in sys.modules):
+            _intercept(package)
     named_services.update({address: each._replace(prefix=address.path[:-1]) for address, each in named.items()})
 
 
@@ -49,21 +53,15 @@ def _named_service(entry: object) -> NamedService:
 
 
 @functools.cache
-def _watch_clients(packages: tuple[str, ...]) -> None:
-    for package in packages:
-        # A client that can't be imported, such as pycurl without its libcurl, makes no calls.
-        with suppress(ImportError):
-            _intercept(package)
-
-
-@functools.cache
 def _intercept(package: str) -> None:
     """A handler may be the first to import a client, so each one that is installed is imported now."""
     found = find_spec(package)
     # A mere folder of that name has no origin.
     if found is None or found.origin is None:
         return
-    if package.startswith("httpx"):
-        with_httpx.intercept(importlib.import_module(package))
-    else:
-        importlib.import_module(f".with_{package}", __package__).intercept()
+    # A client that can't be imported, such as pycurl without its libcurl, makes no calls.
+    with suppress(ImportError):
+        if package.startswith("httpx"):
+            with_httpx.intercept(importlib.import_module(package))
+        else:
+            importlib.import_module(f".with_{package}", __package__).intercept()

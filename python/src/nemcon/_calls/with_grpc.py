@@ -12,9 +12,10 @@ from grpc.aio import _channel as _aio_channel
 
 from .._core.context import bind, place, within, without_context
 from .._core.patch import require_members
+from .._scope.scope import current_scope
 from .call import FAILURE, Answer, Call
 from .grpc_status import REPEAT_TRAILER, http_status_of
-from .marks import CONTEXT_HEADER, mark_of
+from .marks import CONTEXT_HEADER, mark_of, note_answer
 from .services import call_to, is_in_transaction
 
 TESTED = "1.86"
@@ -122,10 +123,18 @@ def _answer_of(ended: Any) -> Answer:
     return _answer(ended.code(), ended.details(), ended.trailing_metadata())
 
 
+def _note_unnamed(metadata: Any, answer: Answer) -> None:
+    note_answer(dict(iter(metadata or ())).get(CONTEXT_HEADER), answer.headers.get(FAILURE))
+
+
 def _blocking(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     call = _call_of(method, options.get("metadata"))
     if call is None:
-        return invoke(method, options)
+        try:
+            return invoke(method, options)
+        except grpc.RpcError as error:
+            _note_unnamed(options.get("metadata"), _answer_of(error))
+            raise
 
     def send() -> Any:
         try:
@@ -154,6 +163,11 @@ def _future(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     add = future.add_done_callback
     if call is not None:
         add(lambda ended: call.finish(_answer_of(ended)))
+    elif scope := current_scope():
+        # A callback may run only after the application has caught the error, and has ended its work.
+        scope.calls.last_checks.append(
+            bind(lambda: future.done() and _note_unnamed(options.get("metadata"), _answer_of(future)))
+        )
     future.add_done_callback = lambda callback: add(bind(callback))
     return future
 
@@ -165,7 +179,7 @@ def _stream(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
 
 
 def _unary_async(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
-    if _call_of(method, options.get("metadata")) is None:
+    if _call_of(method, options.get("metadata")) is None and current_scope() is None:
         return invoke(method, options)
     # As the last interceptor it gives a ticket to each try of an interceptor that retries.
     own = copy.copy(method)
@@ -180,7 +194,9 @@ class _TicketInterceptor:
     async def intercept_unary_unary(self, continuation: Any, details: Any, request: Any) -> Any:
         call = _call_of(self._method, details.metadata)
         if call is None:
-            return await continuation(details, request)
+            sent, answer = await _ended(await continuation(details, request))
+            _note_unnamed(details.metadata, answer)
+            return sent
 
         async def send() -> tuple[Any, Answer]:
             metadata = grpc.aio.Metadata(*call.headers(details.metadata or ()))

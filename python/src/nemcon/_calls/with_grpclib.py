@@ -7,6 +7,7 @@ from grpclib.client import Stream
 
 from .._core.patch import require_members
 from .addresses import url_of
+from .marks import CONTEXT_HEADER, mark_of, note_answer
 from .services import call_to, is_in_transaction
 
 MEMBERS = ("Stream._channel._host", "Stream._channel._port", "Stream._method_name", "Stream._metadata")
@@ -14,7 +15,8 @@ MEMBERS = ("Stream._channel._host", "Stream._channel._port", "Stream._method_nam
 
 def intercept() -> None:
     streams: Any = Stream
-    plain = streams.send_request
+    require_members("grpclib", "0.4", {"Stream._raise_for_grpc_status": streams})
+    plain, plain_raise = streams.send_request, streams._raise_for_grpc_status
 
     @functools.wraps(plain)
     async def send_request(stream: Any, **options: Any) -> None:
@@ -24,6 +26,13 @@ def intercept() -> None:
             url = url_of("grpc", stream._channel._host or "", stream._channel._port, stream._method_name)
             if call := call_to("", url, stream._metadata.items()):
                 await call.refuse_async("it was sent by grpclib. Use grpcio.")
+            if mark := mark_of("", url, stream._metadata.items()):
+                stream._metadata[CONTEXT_HEADER] = mark
         await plain(stream, **options)
 
-    streams.send_request = send_request
+    @functools.wraps(plain_raise)
+    def raise_for_status(stream: Any, status: Any, message: str | None, *rest: Any) -> None:
+        note_answer(stream._metadata.get(CONTEXT_HEADER), message)
+        plain_raise(stream, status, message, *rest)
+
+    streams.send_request, streams._raise_for_grpc_status = send_request, raise_for_status

@@ -2,6 +2,7 @@
 
 import math
 import threading
+from collections.abc import Callable
 
 from .._core.api import Api
 from .._core.run import Run, Target
@@ -18,6 +19,8 @@ class ScopeCalls:
         self.may_have_written = False
         # The origins to which named services have redirected its calls.
         self.redirected_to: set[object] = set()
+        # Each may fail the scope before it prepares, by the answer to a call that it does not wait for.
+        self.last_checks: list[Callable[[], object]] = []
         self._is_sealed = False
         self._lock = threading.Lock()
         self._opening = threading.Lock()
@@ -46,3 +49,5 @@ class ScopeCalls:
             self._is_sealed = True
             if self.under_way:
                 raise NemconError("INVALID_REQUEST", "A thread began a call while its request ended. Wait for it.")
+        for check in self.last_checks:
+            check()

@@ -328,6 +328,8 @@ class Scope(JoinedRequest):
 
     def _prepare(self, route: Route) -> None:
         self.calls.seal()
+        if self.failure is not None:
+            raise self.failure
         if self._joined_run is not None:
             self.source.run_blocking(self._report_calls)
         if route.others is not None:
