@@ -43,6 +43,7 @@ type ownTicket struct {
 type callTicket struct {
 	Ticket, Call string
 	Probe        bool
+	IsFutile     bool
 }
 
 type runAnswer struct {
@@ -69,6 +70,17 @@ type reportedCall struct {
 	Probe       *reportedAnswer `json:"probe,omitzero"`
 	Answer      *reportedAnswer `json:"answer,omitzero"`
 	IsUnreached bool            `json:"isUnreached,omitzero"`
+
+	hasFailed bool // It has ended without an answer.
+	isFutile  bool
+}
+
+// isSetback says whether the call has ended without a plain 2xx.
+func (c reportedCall) isSetback() bool {
+	if c.Answer == nil {
+		return c.hasFailed
+	}
+	return c.Answer.Status >= 300 || c.Answer.Headers["nemcon-failure"] != "" || c.Answer.Headers["nemcon-rollback"] != ""
 }
 
 type runReport struct {
@@ -129,17 +141,32 @@ func (r *run) enter(ctx context.Context, call reportedCall) (callTicket, int, *F
 	if r.isOver {
 		return callTicket{}, 0, &Failure{Reason: "NOT_ACTIVE", Detail: "The call has begun after the end of its work."}
 	}
-	ticket, failure := r.ticketFor(ctx, call.target)
+	ticket, failure := r.ticketFor(ctx, call)
 	if failure != nil {
 		return ticket, 0, failure
 	}
-	call.Ticket = ticket.Ticket
-	r.calls = append(r.calls, call)
+	call.Ticket, call.isFutile = ticket.Ticket, ticket.IsFutile
+	// A report has no room for every futile call, and only the first repeat of a call changes its verdict.
+	if !call.isFutile || r.repeatsSentCall(call) {
+		r.calls = append(r.calls, call)
+	}
 	return ticket, len(r.calls) - 1, nil
 }
 
-func (r *run) ticketFor(ctx context.Context, to target) (ticket callTicket, failure *Failure) {
-	if at := slices.Index(r.ahead, to); at != -1 {
+func (r *run) repeatsSentCall(call reportedCall) bool {
+	for _, earlier := range slices.Backward(r.calls) {
+		if earlier.target == call.target && earlier.Method == call.Method && earlier.Path == call.Path {
+			return !earlier.isFutile
+		}
+	}
+	return false
+}
+
+// ticketFor asks nemcon after any setback, since the call may then be futile.
+func (r *run) ticketFor(ctx context.Context, call reportedCall) (ticket callTicket, failure *Failure) {
+	to := call.target
+	setbacks := slices.DeleteFunc(slices.Clone(r.calls), func(each reportedCall) bool { return !each.isSetback() })
+	if at := slices.Index(r.ahead, to); at != -1 && len(setbacks) == 0 {
 		ticket = r.spare[at]
 		r.ahead, r.spare = slices.Delete(r.ahead, at, at+1), slices.Delete(r.spare, at, at+1)
 		return ticket, nil
@@ -149,6 +176,9 @@ func (r *run) ticketFor(ctx context.Context, to target) (ticket callTicket, fail
 	}
 	request := map[string]any{"run": r.state, "leftMs": max(1, r.leftMs()), "participant": to.Participant,
 		"address": to.Address, "calls": len(r.calls)}
+	if len(setbacks) > 0 {
+		request["setbacks"], request["method"], request["path"] = setbacks, call.Method, call.Path
+	}
 	if failure = r.settings.server.askOnce(ctx, "/v1/runs/ticket", request, &ticket); failure != nil && failure.Retryable {
 		// A ticket may have been given, so only another run can commit.
 		failure.Reason = "RESOURCE_FAILED"

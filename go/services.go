@@ -40,6 +40,9 @@ func (c *serviceCall) send(participant string, call *http.Request) (*http.Respon
 	if failure != nil {
 		return nil, c.part.fail(failure)
 	}
+	if ticket.IsFutile {
+		return nil, &Failure{Reason: "NOT_ACTIVE", Detail: "The call was not sent, since an earlier one has not succeeded."}
+	}
 	c.at = at
 	call.Header.Del(contextHeader)
 	if ticket.Probe && !slices.Contains(caller.settings.unprobed, participant) {
@@ -69,6 +72,7 @@ func (c *serviceCall) probe(call *http.Request) error {
 	if strings.HasPrefix(response.Header.Get(failureHeader), "TICKET_REFUSED") {
 		return nil
 	}
+	c.part.caller.update(c.at, func(entry *reportedCall) { entry.hasFailed = true })
 	return &Failure{Reason: "NOT_JOINED", Detail: "The call was not sent, since its service has answered a probe with " +
 		response.Status + "."}
 }
@@ -76,6 +80,7 @@ func (c *serviceCall) probe(call *http.Request) error {
 func (c *serviceCall) exchange(call *http.Request, note func(*reportedCall, *reportedAnswer)) (*http.Response, error) {
 	response, err := c.next.RoundTrip(call)
 	c.part.caller.update(c.at, func(entry *reportedCall) {
+		entry.hasFailed = err != nil
 		if err == nil {
 			note(entry, reported(response.StatusCode, response.Header))
 		} else if failed, isOfNetwork := errors.AsType[*net.OpError](err); isOfNetwork {

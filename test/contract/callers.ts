@@ -23,6 +23,12 @@ interface CallerOptions {
   readonly overlaps?: boolean;
   /** Whether it reads the files for TLS in each request, and so can't keep the old ones. */
   readonly forgetsFiles?: boolean;
+  /** After how many like runs it takes their tickets ahead. */
+  readonly likeRuns?: number;
+  /** Whether a named service's address may have a path. */
+  readonly takesPaths?: boolean;
+  /** Whether it sends calls that nemcon would call futile, since its requests for tickets have no `setbacks`. */
+  readonly lacksSetbacks?: boolean;
 }
 
 /** @returns the services */
@@ -61,7 +67,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
 
   test("an order commits at both services with two requests to nemcon, and its hook has run by then", async () => {
     const order = [add("a"), call("stock", add("b")), "HOOKS"];
-    await outcomeOf(order);
+    for (let run = 0; run < (traits.likeRuns ?? 1); run++) await outcomeOf(order);
     shop().gateway.paths.length = 0;
     expect(await outcomeOf(order, { value: "placed" })).toMatchObject({
       ended: "committed",
@@ -146,6 +152,50 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
       runs: 1,
       hooks: "aborted;",
       items: "",
+    });
+  });
+
+  describe.skipIf(traits.lacksSetbacks)("a call that can't lead to a commit is not sent", () => {
+    const posts = () => shop().plain.requests.filter((each) => each.startsWith("POST"));
+
+    test("the repeat of a deferred call, which would wait for the locks of its first try", async () => {
+      const pay = `CALL ${answering([200])}/pay`;
+      // The repeat finds a ticket that was taken ahead.
+      for (let run = 0; run < (traits.likeRuns ?? 1); run++) await outcomeOf([pay, pay]);
+      shop().plain.requests.length = 0;
+      answering([429], [401]);
+      expect(await outcomeOf([add("a"), pay, `TRY ${pay}`], { attempts: 2 })).toMatchObject({
+        detail: saying("answered 401, and its repeat needs a new run"),
+        runs: 2,
+        items: "",
+      });
+      expect(posts()).toEqual(["POST /pay", "POST /pay"]);
+    });
+
+    test.for([
+      ["a 5xx", () => `CALL ${answering([500])}/first`, "answered 500", ["POST /first"], 65],
+      [
+        "a failure in a header",
+        () => `CALL ${answering([200, { "Nemcon-Rollback": "always" }])}/first`,
+        "rollback",
+        ["POST /first"],
+        2,
+      ],
+      ["no answer", () => `CALL ${(answering([200]), shop().origins.closed)}/`, "gave no answer", [], 2],
+    ] as const)("any call after %s, however often its client tries", async ([, first, words, sent, length]) => {
+      const failing = `TRY ${first()}`;
+      // A report has room for 64 calls.
+      const later = Array.from({ length }, (_, at) => [failing, `TRY CALL ${shop().origins.plain}/${at}`]);
+      expect(await outcomeOf(later.flat(), { attempts: 1 })).toMatchObject({
+        ended: "NOT_JOINED",
+        detail: saying(words),
+      });
+      expect(posts()).toEqual(sent);
+    });
+
+    test("but other calls follow a read that has found nothing", async () => {
+      const read = call("stock", "STATUS 404").replace("CALL", "GET");
+      expect(await outcomeOf([read, read, call("stock", add("b"))])).toMatchObject({ runs: 1, items: "stock.b" });
     });
   });
 
@@ -398,7 +448,8 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     ["a missing certificate", () => ({ NEMCON_TLS_AUTHORITY: "lost.pem" }), "CONFIG_INVALID", "lost.pem"],
     ["a service with a path", () => ({ NEMCON_SERVICES: "stock/v1=stock" }), "CONFIG_INVALID", "stock/v1"],
   ] as const;
-  test.for(mistakes.slice(0, traits.misconfigured))(
+  const ownMistakes = mistakes.filter(([name]) => !(traits.takesPaths && name === "a service with a path"));
+  test.for(ownMistakes.slice(0, traits.misconfigured))(
     "%s is refused with its remedy, before the work",
     async ([, variables, ended, words]) => {
       const caller = await shop().startCaller(variables()).catch(String);

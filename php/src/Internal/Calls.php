@@ -78,6 +78,10 @@ final class Calls
         array $options,
         callable $send,
     ): PromiseInterface {
+        if ($named->isFutile()) {
+            $detail = 'The call was not sent, since an earlier one has not succeeded.';
+            return Create::rejectionFor(new Failure('NOT_ACTIVE', $detail));
+        }
         $sendCall = function () use ($part, $named, $call, $options, $send) {
             ['ticket' => $ticket, 'call' => $progress] = $named->given;
             return $send($call->withHeader('Nemcon-Ticket', $ticket)->withHeader('Nemcon-Call', $progress), $options)
@@ -88,6 +92,7 @@ final class Calls
         }
         $sent = $named->needsProbe() ? self::probe($named, $call, $options, $send)->then($sendCall) : $sendCall();
         return $sent->otherwise(function (mixed $error) use ($named) {
+            $named->hasFailed = true;
             $named->report['isUnreached'] = $error instanceof ConnectException
                 && preg_match(self::UNREACHED, $error->getMessage());
             return Create::rejectionFor($error);

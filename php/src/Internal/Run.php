@@ -83,10 +83,18 @@ final class Run
     public function enter(array $target, array $description): NamedCall
     {
         $this->state ?? $this->begin(['joins' => $this->joins], [$target], Server::now() + self::JOINED_TIMEOUT_S);
+        $setbacks = array_column(array_filter($this->calls, fn (NamedCall $call) => $call->isSetback()), 'report');
         $at = collect($this->unused)->search(fn (NamedCall $call) => $call->target === $target);
-        $call = $at === false ? $this->askForTicket($target) : array_splice($this->unused, $at, 1)[0];
+        // After any setback nemcon is asked, since the call may then be futile.
+        $call = $at === false || $setbacks
+            ? $this->askForTicket($target, $description['method'], $description['path'], $setbacks)
+            : array_splice($this->unused, $at, 1)[0];
         $call->report += $description;
-        return $this->calls[] = $call;
+        // A report has no room for every futile call, and only the first repeat of a call changes its verdict.
+        if (!$call->isFutile() || $this->repeatsSentCall($call)) {
+            $this->calls[] = $call;
+        }
+        return $call;
     }
 
     public function targets(): array
@@ -122,10 +130,17 @@ final class Run
         return max((int) ceil(($this->deadline - Server::now()) * 1000), 0);
     }
 
-    private function askForTicket(array $target): NamedCall
+    private function repeatsSentCall(NamedCall $call): bool
+    {
+        $earlier = collect($this->calls)->last(fn (NamedCall $each) => $each->name() === $call->name());
+        return $earlier !== null && !$earlier->isFutile();
+    }
+
+    private function askForTicket(array $target, string $method, string $path, array $setbacks): NamedCall
     {
         $leftMs = max($this->leftMs(), 1);
         $request = [...$target, 'run' => $this->state, 'leftMs' => $leftMs, 'calls' => count($this->calls)];
+        $request += ['method' => $method, 'path' => $path, 'setbacks' => $setbacks];
         try {
             $waitS = max($leftMs / 1000, self::ABORT_PATIENCE_S);
             return new NamedCall($target, $this->server->askOnce('/v1/runs/ticket', $request, $waitS));

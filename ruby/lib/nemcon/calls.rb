@@ -43,6 +43,7 @@ module Nemcon
       yield named
     ensure
       @nemcon_is_calling = false
+      named&.has_ended = true
       # The application may send the same object to another address.
       %w[Nemcon-Ticket Nemcon-Call].each { call.delete(_1) } if named
     end
@@ -51,6 +52,10 @@ module Nemcon
     def nemcon_enter(description) = Request.part&.enter_call(address, port, nemcon_origin, description)
 
     def nemcon_add_ticket(call, named)
+      if named.is_futile
+        raise Failure.new("NOT_ACTIVE", "The call was not sent, since an earlier one has not succeeded.")
+      end
+
       call.delete("Nemcon-Context")
       nemcon_probe(call, named) if named.needs_probe
       call["Nemcon-Ticket"] = named.ticket

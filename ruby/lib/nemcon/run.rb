@@ -10,7 +10,15 @@ module Nemcon
     JOINED_TIMEOUT_S = 10
     ID_OF_TICKET = /\A[a-zA-Z][\w-]{0,62}\.[\da-z]{4,8}\.[\da-z]{8,11}(?:-[\da-z]{8})?(?=~)/
     # Until its report has an answer, a call counts as failed.
-    Call = Struct.new(:target, :ticket, :progress, :needs_probe, :report)
+    Call = Struct.new(:target, :ticket, :progress, :needs_probe, :is_futile, :report, :has_ended) do
+      def name = report.values_at(:address, :method, :path)
+
+      # Whether it has ended without a plain 2xx.
+      def setback?
+        answer = report[:answer] or return !is_futile && (has_ended || report[:isUnreached])
+        answer[:status] >= 300 || answer[:headers].any?
+      end
+    end
 
     # A response as nemcon takes it.
     def self.answer(status, headers)
@@ -54,10 +62,10 @@ module Nemcon
         raise Failure.new("NOT_ACTIVE", "The call has begun after the end of its work.") if @is_over
 
         start({ joins: @joins }, [target], Server.now + JOINED_TIMEOUT_S) unless @state
-        at = @unused.index { _1.target == target }
-        call = at ? @unused.delete_at(at) : ask_for_ticket(target)
-        call.report.merge!(description)
-        call.tap { @calls << _1 }
+        call = take_ticket(target, description).tap { _1.report.merge!(description) }
+        # A report has no room for every futile call, and only the first repeat of a call changes its verdict.
+        @calls << call if !call.is_futile || repeats_sent_call?(call)
+        call
       end
     end
 
@@ -79,8 +87,20 @@ module Nemcon
 
     def left_ms = [((@deadline - Server.now) * 1000).ceil, 0].max
 
-    def ask_for_ticket(target)
-      request = { **target, run: @state, leftMs: [left_ms, 1].max, calls: @calls.size }
+    def repeats_sent_call?(call)
+      earlier = @calls.reverse_each.find { _1.name == call.name }
+      earlier && !earlier.is_futile
+    end
+
+    # After any setback nemcon is asked, since the call may then be futile.
+    def take_ticket(target, description)
+      setbacks = @calls.select(&:setback?).map { _1.report.dup }
+      at = @unused.index { _1.target == target } if setbacks.empty?
+      at ? @unused.delete_at(at) : ask_for_ticket(target, setbacks: setbacks, **description.slice(:method, :path))
+    end
+
+    def ask_for_ticket(target, **fields)
+      request = { **target, **fields, run: @state, leftMs: [left_ms, 1].max, calls: @calls.size }
       call_of(target, @server.ask_once("/v1/runs/ticket", request, [left_ms / 1000.0, ABORT_PATIENCE_S].max))
     rescue Failure => e
       # A ticket may have been given, so only another run can commit.
@@ -89,7 +109,8 @@ module Nemcon
 
     def call_of(target, given)
       needs_probe = given["probe"] && services.probed?(target[:participant])
-      Call.new(target, given["ticket"], given["call"], needs_probe, { **target, ticket: given["ticket"] })
+      Call.new(target, given["ticket"], given["call"], needs_probe, given["isFutile"],
+               { **target, ticket: given["ticket"] })
     end
   end
   private_constant :Run

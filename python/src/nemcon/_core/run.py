@@ -56,8 +56,9 @@ class Run:
             call = {**target, "method": method, "path": path}
             ticket = self._ask_for_ticket(call) if at is None or self.setbacks else self._spare.pop(at)[1]
             report = {**call, "accept": accept, "ticket": ticket["ticket"]}
-            # A client may repeat a futile call more often than a report has room for.
-            if not (ticket.get("isFutile") and any(report.items() <= each.items() for each in self.calls)):
+            # A report has no room for every futile call, and only the first repeat of a call changes its verdict.
+            earlier = [each["ticket"] for each in self.calls if call.items() <= each.items()]
+            if not ticket.get("isFutile") or (earlier and ticket["ticket"] not in earlier):
                 self.targets.append(target)
                 self.calls.append(report)
         self.note_ticket(target["participant"], ticket["ticket"])
