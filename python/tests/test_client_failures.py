@@ -153,7 +153,7 @@ def test_a_redirect_is_a_failed_call(sync_api: Alchemy) -> None:
 
 def test_a_key_needs_printable_ascii_and_a_participant(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("NEMCON_PARTICIPANT")
-    for key, cause in {"ä": "consists of", "\n": "consists of", "a": "key_at must"}.items():
+    for key, cause in {"ä": "consists of", "\n": "consists of", "a": "needs keyAt"}.items():
         with pytest.raises(NemconError, match=cause):
             transact(str, key=key)
     key = str(uuid.uuid4())

@@ -49,7 +49,7 @@ from ._scope.stand_ins import stand_in_for
 from ._scope.unjoined import check_unjoined
 from ._transactions.arguments import NOT_GIVEN, given_key
 from ._transactions.consumer import ConsumeOptions, Consumer, Stop
-from ._transactions.own_transaction import ScopedWork, judged, participant_of, transact_own
+from ._transactions.own_transaction import ScopedWork, participant_of, returned, transact_own
 from ._transactions.runs import Begin
 
 __all__ = ["Service", "enlist"]
@@ -165,7 +165,12 @@ class Service(BlockingService):
         if _middleware.is_plain(self._source, ticket):
             with without_ticket():
                 return await work()
-        return await _run_in(Scope(self._source), ticket, work)
+
+        async def evaluate() -> T:
+            value: T = await evaluated_async(await work())
+            return value
+
+        return await _run_in(Scope(self._source), ticket, evaluate)
 
     async def transact_async[T](
         self,
@@ -225,8 +230,8 @@ class Service(BlockingService):
 
 def _scoped[T](bridge: Bridge, work: Callable[[Transaction], Awaitable[T]]) -> ScopedWork[T]:
     async def run(scope: Scope, transaction: Transaction) -> T:
-        transaction._has_worked = True
-        return judged(scope, await work(transaction))
+        transaction._stage = "begun"
+        return returned(scope, transaction, await evaluated_async(await work(transaction)))
 
     return lambda scope, ticket, tx: bridge.on_loop(lambda: _run_in(scope, ticket, lambda: run(scope, tx)))
 
@@ -234,8 +239,7 @@ def _scoped[T](bridge: Bridge, work: Callable[[Transaction], Awaitable[T]]) -> S
 async def _run_in[T](scope: Scope, ticket: str | None, work: Callable[[], Awaitable[T]]) -> T:
     with scope.reporting():
         async with _entered(scope, ticket, lambda: True):
-            value: T = await evaluated_async(await work())
-            return value
+            return await work()
 
 
 @asynccontextmanager

@@ -127,7 +127,7 @@ class BlockingService:
 def scope_to_join() -> Scope | None:
     here = place.get()
     if isinstance(here, ClientAttempt) and not here.is_over:
-        raise NemconError("INVALID_REQUEST", "atomic can't join nemcon.transact. Use service.transact.")
+        raise here.refuse("atomic can't join nemcon.transact. Use service.transact.")
     return here if isinstance(here, Scope) and here.is_open else None
 
 

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from .._core.admission import running
-from .._core.context import ReadOnlyCall, Run, current_run, place
+from .._core.context import ReadOnlyCall, current_run, place
 from .._core.statuses import ACCEPT_HEADER, accepted_statuses, may_write
 from .._errors import TICKET_HEADER, NemconError
 from .._scope.scope import Scope
@@ -50,12 +50,12 @@ def call_to(method: str, url: str, headers: Iterable[tuple[Any, Any]]) -> Call |
         return Call(scope, service, method, called, _checked_accept(scope, given))
     if writes:
         if service is not None:
-            raise _refusal(run, CLIENT_TRANSACT.format(name))
+            raise run.refuse(CLIENT_TRANSACT.format(name))
         if scope is not None and scope.is_open and called._replace(path="") in scope.calls.redirected_to:
             raise scope.refuse(REDIRECTED.format(name))
         similar = [str(address) for address in named_services if address.resembles(called)]
         if similar and (scope is None or scope.is_open):
-            raise _refusal(run, UNNAMED.format(name, ", ".join(similar)))
+            raise run.refuse(UNNAMED.format(name, ", ".join(similar)))
     return None
 
 
@@ -78,10 +78,6 @@ def _checked_accept(scope: Scope, headers: dict[str, str]) -> frozenset[int]:
     # The middlewares hide the header from handlers. A gRPC servicer gets it, and may forward its request's metadata.
     is_forwarded = TICKET_HEADER.lower() in headers and accepted == scope.accepted
     return frozenset() if is_forwarded else accepted
-
-
-def _refusal(run: Run, detail: str) -> NemconError:
-    return run.refuse(detail) if isinstance(run, Scope) else NemconError("INVALID_REQUEST", detail)
 
 
 def _is_invited(ticket: str | None, scope: Scope | None) -> bool:

@@ -50,7 +50,7 @@ class _Kept:
 
     @staticmethod
     def take(address: str) -> _Kept:
-        context = tls_context() if address.startswith("https://") else None
+        context = tls_context()
         kept: _Kept | None = vars(_thread).pop("kept", None)
         is_fresh = kept and kept.place == (os.getpid(), address, context) and time.monotonic() < kept.used_at + IDLE_S
         if kept and is_fresh and kept.connection.sock is not None:
@@ -72,7 +72,7 @@ class Api:
         self._addresses = [each.rstrip("/") for each in re.split(r"\s*,\s*", self.url.strip())]
         if not all(each.startswith(("http://", "https://")) for each in self._addresses):
             raise NemconError(
-                "ADDRESS_INVALID", "Set NEMCON_URL, or the option url, to an address such as http://127.0.0.1:7410."
+                "CONFIG_INVALID", "Set NEMCON_URL, or the option url, to an address such as http://127.0.0.1:7410."
             )
         self.deadline = time.monotonic() + timeout_s
 
@@ -151,6 +151,7 @@ class Api:
         kept = _Kept.take(address)
         connection = kept.connection
         kind: type[NemconError] = _Unreached
+        may_pass = True
         try:
             connection.timeout = timeout_s if len(self._addresses) == 1 else min(timeout_s, SILENCE_S)
             if connection.sock is None:
@@ -161,14 +162,17 @@ class Api:
                 method, body = ("GET", None) if text is None else ("POST", text.encode())
                 connection.request(method, urlsplit(address).path + path, body, own)
                 response = connection.getresponse()
-            answer: dict[str, Any] = json.loads(self.body_of(response))
+            content = self.body_of(response)
+            # Another program's page is no outage, unless it has the status of a load balancer without a server.
+            may_pass = response.status >= 500
+            answer: dict[str, Any] = json.loads(content)
         except BaseException as error:
             connection.close()
             if not isinstance(error, (OSError, HTTPException, ValueError)):
                 raise
             self._pass_over(address)
             self.left_s()
-            raise kind("COORDINATOR_UNREACHABLE", _no_answer(address, error), retryable=True) from error
+            raise kind("COORDINATOR_UNREACHABLE", _no_answer(address, error), may_pass) from error
         kept.used_at, _thread.kept = time.monotonic(), kept
         return response.status, answer
 

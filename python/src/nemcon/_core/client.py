@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from http.client import HTTPResponse, HTTPSConnection
 from io import BytesIO
-from typing import Any
+from typing import Any, Literal
 from urllib.error import HTTPError
 from urllib.parse import quote, urlsplit
 from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, UnknownHandler
@@ -78,8 +78,8 @@ class Transaction:
         self._api = api
         self._ticket = ticket
         self._longest_wait_s = 0.0
-        # Whether the application's own code has begun, so that this run takes one of the attempts.
-        self._has_worked = False
+        # Of the application's own code. A run in which that has begun takes one of the attempts.
+        self._stage: Literal["unstarted", "begun", "returned"] = "unstarted"
         self._headers = {} if ticket is None else {TICKET_HEADER: ticket}
         # Once this is set nothing commits, even if the application has caught it.
         self._ending: NemconError | None = None
@@ -94,6 +94,9 @@ class Transaction:
     def headers(self, ticket: str) -> dict[str, str]:
         """The headers of one call: its ticket, and the step and time by which a busy service orders its queue."""
         return {TICKET_HEADER: ticket, CALL_HEADER: self._progress.next_call()}
+
+    def _fail(self, failure: NemconError | None) -> None:
+        self._ending = self._ending or failure
 
     def _check(self) -> None:
         if self._ending is not None:

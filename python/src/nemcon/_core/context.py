@@ -72,6 +72,9 @@ class JoinedRequest(ABC):
     @abstractmethod
     def fail(self, failure: NemconError) -> NemconError: ...
 
+    def refuse(self, detail: str) -> NemconError:
+        return self.fail(NemconError("INVALID_REQUEST", detail))
+
     @abstractmethod
     def add_hook(self, outcome: Outcome, hook: Callable[[], object]) -> None: ...
 
@@ -82,10 +85,16 @@ class JoinedRequest(ABC):
 class ClientAttempt:
     """One run of the function of `transact`, in which an enlisted database does not join by itself."""
 
-    def __init__(self, outer: Place, transaction_id: str) -> None:
+    def __init__(self, outer: Place, transaction_id: str, fail: Callable[[NemconError], None]) -> None:
         self.transaction_id = transaction_id
         self.outer = outer
         self.is_over = False
+        self._fail = fail
+
+    def refuse(self, detail: str) -> NemconError:
+        """The transaction aborts, even if the function catches the returned error."""
+        self._fail(refusal := NemconError("INVALID_REQUEST", detail))
+        return refusal
 
 
 class ReadOnlyCall:
@@ -252,9 +261,9 @@ def bind[**P, T](job: Callable[P, T]) -> Callable[P, T]:
 
 
 @contextmanager
-def client_attempt(transaction_id: str) -> Iterator[None]:
+def client_attempt(transaction_id: str, fail: Callable[[NemconError], None]) -> Iterator[None]:
     """Within a request that has a ticket, statements go on joining that request."""
-    attempt = ClientAttempt(place.get(), transaction_id)
+    attempt = ClientAttempt(place.get(), transaction_id, fail)
     run = current_request() or attempt
     try:
         with within(run):
@@ -272,7 +281,7 @@ def after_decision(work: Callable[[Outcome], object]) -> None:
         here.after_decision(work)
         return
     if isinstance(here, ClientAttempt) and not here.is_over:
-        raise NemconError("INVALID_REQUEST", "after_decision can't wait in nemcon.transact. Use service.transact.")
+        raise here.refuse("after_decision can't wait in nemcon.transact. Use service.transact.")
     run_after_decision(work, "committed")
 
 

@@ -1,7 +1,9 @@
 """Waits until the caller's decision is applied in this service's database, and runs the work that follows it."""
 
+import asyncio
 import threading
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from typing import cast
 
@@ -10,6 +12,7 @@ from .._core.extra_connection import extra_connection_of
 from .._core.source import Source
 from .._core.warnings import log, warn
 
+ASK_S = 5.0
 DELAYED_S = 60.0
 DELAYED = "Work has waited over a minute for a decision, and goes on waiting."
 UNKNOWN = 'The outcome of a part is lost. Its hooks do not run, and other work is told "unknown".'
@@ -21,6 +24,8 @@ class Decision:
         self.transaction = ""
         self._source = source
         self._is_closed = False
+        # That on which an async source has served the part.
+        self._loop: asyncio.AbstractEventLoop | None = None
         self._prepared: int | Callable[[], str | None] | None = None
         self._outcome: Outcome | None = None
         self._works: list[Callable[[Outcome], object]] = []
@@ -32,6 +37,7 @@ class Decision:
     def close(self, prepared: int | Callable[[], str | None] | None) -> None:
         """`prepared` is the route's `decision_source`, or None if the part has rolled back."""
         self._prepared = prepared
+        self._loop = asyncio.get_running_loop() if self._source.is_async else None
         self._is_closed = True
 
     def after_decision(self, work: Callable[[Outcome], object]) -> None:
@@ -62,23 +68,42 @@ class Decision:
 
     def wait(self) -> Outcome:
         """Outlasts any outage, since the prepared transaction does. It holds no connection of the pool."""
-        prepared = self._prepared
-        if prepared is None:
+        if self._prepared is None:
             return "aborted"
         attempts = self._source.attempts(first_pause_s=0.005, longest_pause_s=0.25)
-        connection = extra_connection_of(self._source)
-        with without_context(), connection.kept_open():
+        with without_context(), extra_connection_of(self._source).kept_open():
             while self._outcome is None:
                 if next(attempts) > DELAYED_S:
                     warn("NEMCON_DECISION_DELAYED", DELAYED, transaction=self.transaction)
-                with suppress(Exception):
-                    status = prepared() if callable(prepared) else connection.scalar(f"SELECT txid_status({prepared})")
-                    if status in ("committed", "aborted"):
-                        self._outcome = cast(Outcome, status)
-                    elif status == "unknown":
-                        warn("NEMCON_DECISION_UNKNOWN", UNKNOWN, transaction=self.transaction)
-                        self._outcome = "unknown"
+                self._ask()
         return self._outcome
+
+    def ask_once(self) -> Outcome:
+        """For a thread beside the event loop, if there is one. A database that is silent does not hold it up."""
+        asked: Future[None] = Future()
+
+        def ask() -> None:
+            with without_context(), extra_connection_of(self._source).kept_open():
+                self._ask()
+            self._source.end_thread()
+            asked.set_result(None)
+
+        if self._loop is None:
+            threading.Thread(target=ask, name="nemcon-outcome", daemon=True).start()
+        else:
+            asyncio.run_coroutine_threadsafe(self._source.run_from_coroutine(ask), self._loop)
+        with suppress(TimeoutError):
+            asked.result(ASK_S)
+        return self._outcome or "unknown"
+
+    def _ask(self) -> None:
+        prepared, connection = self._prepared, extra_connection_of(self._source)
+        with suppress(Exception):
+            status = prepared() if callable(prepared) else connection.scalar(f"SELECT txid_status({prepared})")
+            if status == "unknown":
+                warn("NEMCON_DECISION_UNKNOWN", UNKNOWN, transaction=self.transaction)
+            if status in ("committed", "aborted", "unknown"):
+                self._outcome = cast(Outcome, status)
 
 
 def _run(

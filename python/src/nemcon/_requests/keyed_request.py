@@ -133,7 +133,7 @@ class _Run:
 
     def work(self, scope: Scope, ticket: str, transaction: Transaction) -> dict[str, Any]:
         self._scope = scope
-        transaction._has_worked = True
+        transaction._stage = "begun"
         scope.rollback_statuses = REPEATED_STATUSES if self._fingerprint else ()
         try:
             self.answer = self._handle(scope, ticket)

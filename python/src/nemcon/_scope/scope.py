@@ -100,9 +100,6 @@ class Scope(JoinedRequest):
                 warn("NEMCON_ROLLED_BACK", text, failure.__cause__, failure.reason, self.transaction_id)
         return failure
 
-    def refuse(self, detail: str) -> NemconError:
-        return self.fail(NemconError("INVALID_REQUEST", detail))
-
     def fail_after_response(self, error: Exception) -> None:
         """Without a ticket the caller would have got the handler's status, so it needs to learn the cause."""
         self.fail(database_failure("Work after the handler, such as a stream or a background task,", error))
@@ -383,6 +380,9 @@ class Scope(JoinedRequest):
     @property
     def hooks_done(self) -> threading.Event | None:
         return self._decision.hooks_done
+
+    def ask_outcome(self) -> Outcome:
+        return self._decision.ask_once()
 
     def after_decision(self, work: Callable[[Outcome], object]) -> None:
         self.part.may_hold_outside_lock = True

@@ -78,7 +78,7 @@ def _check_without_scope(source: Source, query: Any, connection: Any, cursors: A
     while isinstance(here, ClientAttempt) and here.is_over:
         here = here.outer
     if isinstance(here, ClientAttempt) and may_write():
-        raise NemconError("INVALID_REQUEST", CLIENT_TRANSACT)
+        raise here.refuse(CLIENT_TRANSACT)
     if here is None and source.options.strict and may_write():
         raise NemconError("INVALID_REQUEST", "strict: this write is in no request. Use nemcon.bind or outside.")
 

@@ -10,7 +10,7 @@ from typing import Any, cast
 from .._core.admission import Admission
 from .._core.api import Api
 from .._core.client import Transaction
-from .._core.context import client_attempt
+from .._core.context import Outcome, client_attempt
 from .._core.exchange import Exchange, current_exchange
 from .._core.lazy import finished
 from .._core.run import Run, Target, rolled_back_with
@@ -21,6 +21,7 @@ from .._errors import NemconError, OutcomeUnknown, TransactionAborted, name_tran
 UNTIL_TIMEOUT = 2**31
 MOST_TICKETS_AHEAD = 4
 MOST_ROUTES = 1_000
+REFUSALS = ("INVALID_REQUEST", "NOT_ACTIVE", "TICKET_REFUSED")
 
 # For each route, the first calls of its latest two runs. If those agree, their tickets come with the next begin.
 _latest: dict[str, tuple[list[Target], list[Target]]] = {}
@@ -31,6 +32,17 @@ class FailedResponse(Exception):
 
     def __init__(self, response: Any, status: int) -> None:
         self.response, self.status = response, status
+
+
+@dataclass(frozen=True)
+class OwnPart:
+    """The latest run's part in the work's own database."""
+
+    ask_outcome: Callable[[], Outcome]
+    await_effects: Callable[[], None]
+
+
+NO_PART = OwnPart(lambda: "unknown", lambda: None)
 
 
 @dataclass(frozen=True)
@@ -60,9 +72,7 @@ class Begin:
             raise _invalid("An idempotency key consists of printable ASCII characters.")
         if re.search(r"(^|[^A-Za-z0-9])(None|undefined)$", key):
             raise _invalid("The key ends in None or undefined, so its id is missing. Check the id.")
-        if not key_at:
-            raise _invalid("Without NEMCON_PARTICIPANT, key_at must name the participant that holds the key.")
-        return {**fields, "key": key, "keyAt": key_at, "fingerprint": self.fingerprint or ""}
+        return {**fields, "key": key, "keyAt": key_at or "", "fingerprint": self.fingerprint or ""}
 
 
 def _invalid(detail: str) -> NemconError:
@@ -75,6 +85,7 @@ def run_transaction[T](
     work: Callable[[Transaction, str], T],
     begin: Begin,
     exchange: Exchange | None = None,
+    own: OwnPart = NO_PART,
 ) -> T:
     """`work` also gets the ticket for its own database."""
     fields, exchange = begin.fields(), exchange or current_exchange()
@@ -94,15 +105,16 @@ def run_transaction[T](
                 _note_calls(route, before, last)
                 exchange.transaction = ending["transaction"]
                 with admission.run(ending["transaction"]):
-                    ending, result, error = _run_once(run, ending, work, begin)
+                    ending, result, error = _run_once(run, ending, work, begin, own)
                 _note_calls(route, last, run.targets)
             exchange.transaction = ending["transaction"] or exchange.transaction
             if ending["outcome"] == "committed":
                 return cast(T, json.loads(ending["value"]) if ending.get("isRepeat") else result)
             admission.free_place()
-            earlier = _error_after(ending, error, run)
+            earlier = _error_after(ending, error)
             if ending["next"] != "again" or not api.pause(ending["afterMs"] / 1000):
                 raise earlier
+            own.await_effects()
             fields["past"] = ending["past"]
 
 
@@ -114,18 +126,23 @@ def _note_calls(route: str, before: list[Target], last: list[Target]) -> None:
 
 
 def _run_once[T](
-    run: Run, opened: dict[str, Any], work: Callable[[Transaction, str], T], begin: Begin
+    run: Run, opened: dict[str, Any], work: Callable[[Transaction, str], T], begin: Begin, own: OwnPart
 ) -> tuple[dict[str, Any], T | None, Exception | None]:
     """Returns nemcon's answer to the report, with the work's result or its error."""
     transaction = Transaction(run.api, opened["transaction"], run=run)
     is_keyed = transaction._progress.is_keyed = begin.key is not None
     result, error, stored = None, None, ""
+    transaction._stage = "unstarted" if begin.participant else "begun"
     try:
-        with client_attempt(transaction.id):
+        with client_attempt(transaction.id, transaction._fail):
             result = finished(work(transaction, opened.get("ticket", "")))
+        transaction._stage = "returned"
         transaction._check()
         run.api.left_s()
         stored = _stored(result) if is_keyed else ""
+        # A repeat gets a tuple as a list, and so does this call.
+        if is_keyed and (repeated := json.loads(stored)) != result:
+            result = repeated
     except BaseException as thrown:
         error = thrown
         name_transaction(error, transaction.id)
@@ -135,19 +152,24 @@ def _run_once[T](
         told = rolled_back_with(error.status)
     is_patient = error is None or (isinstance(error, Exception) and begin.attempts > 1)
     try:
-        ending = run.end(failure, is_patient, value=stored, isUnstarted=not transaction._has_worked, **told)
+        ending = run.end(failure, is_patient, value=stored, isUnstarted=transaction._stage == "unstarted", **told)
     except NemconError as unanswered:
         # After a refusal of the report, the parts would keep their locks until the timeout.
         aborted = None if unanswered.retryable else transaction._report(f"{transaction.id}/abort", {})
         if error is not None:
             raise error from error.__cause__
-        if isinstance(aborted, TransactionAborted):
-            raise TransactionAborted(unanswered.reason, unanswered.detail) from unanswered
-        detail = f"The outcome of {transaction.id} has not come: {unanswered}"
-        raise OutcomeUnknown("DEADLINE_EXCEEDED", detail, transaction.id) from unanswered
-    if error is None or isinstance(error, Exception):
-        return ending, result, error
-    raise error
+        outcome = "aborted" if isinstance(aborted, TransactionAborted) else own.ask_outcome()
+        if outcome == "unknown":
+            detail = f"The outcome of {transaction.id} has not come: {unanswered}"
+            raise OutcomeUnknown("DEADLINE_EXCEEDED", detail, transaction.id) from unanswered
+        ending = {"next": "return", "transaction": transaction.id, "outcome": outcome, "retryable": False}
+        ending |= {"reason": unanswered.reason, "detail": unanswered.detail}
+    if error is not None and not isinstance(error, Exception):
+        raise error
+    # Work that has swallowed a refusal, or has never begun, has not raised it.
+    is_refusal = failure is not None and error is failure and failure.reason in REFUSALS
+    ending["isOwn"] = not (run.has_failed_call or (is_refusal and transaction._stage != "begun"))
+    return ending, result, error
 
 
 def _stored(result: object) -> str:
@@ -157,10 +179,10 @@ def _stored(result: object) -> str:
     return text.encode(errors="backslashreplace").decode()
 
 
-def _error_after(ending: dict[str, Any], of_work: Exception | None, run: Run) -> Exception:
+def _error_after(ending: dict[str, Any], of_work: Exception | None) -> Exception:
     """The work's own error stands if it has caused the abort, and does not only pass on a failed call."""
     reason, detail = ending.get("reason", "KEY_EXPIRED"), ending["detail"]
-    if of_work is not None and reason == "NOT_JOINED" and not run.has_failed_call:
+    if of_work is not None and reason == "NOT_JOINED" and ending["isOwn"]:
         return of_work
     if ending["outcome"] != "aborted" or reason == "KEY_IN_PROGRESS":
         return OutcomeUnknown(reason, detail)
