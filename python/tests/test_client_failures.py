@@ -151,13 +151,12 @@ def test_a_redirect_is_a_failed_call(sync_api: Alchemy) -> None:
         transact(lambda tx: tx.on("stock").fetch(sync_api.request(lambda: 300)))
 
 
-def test_a_key_needs_printable_ascii_and_a_participant(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv("NEMCON_PARTICIPANT")
-    for key, cause in {"ä": "consists of", "\n": "consists of", "a": "needs keyAt"}.items():
-        with pytest.raises(NemconError, match=cause):
-            transact(str, key=key)
-    key = str(uuid.uuid4())
-    assert transact(str, key=key, key_at="stock") == transact(lambda _: "again", key=key, key_at="stock")
+def test_a_key_is_printable_text_and_a_result_without_one_any_value() -> None:
+    key = f"ä{uuid.uuid4()}"
+    assert transact(str, key=key) == transact(lambda _: "again", key=key)
+    for options in ({"key": ""}, {"key": "\ud800"}, {"fingerprint": "lamp"}, {"key": key, "fingerprint": 7}):
+        with pytest.raises(NemconError, match="INVALID_REQUEST"):
+            transact(str, **options)
     assert isinstance(transact(lambda tx: tx), Transaction)
 
 

@@ -203,7 +203,7 @@ def test_a_shared_ticket_must_be_real_and_for_this_database(any_stack: Stack) ->
         any_stack.configure(participant=participant)
         with pytest.raises(nemcon.TransactionAborted, match=cause):
             nemcon.transact(lambda tx: tx.on("orders").fetch(any_stack.request(handler)), shared=["orders"])
-    with pytest.raises(nemcon.NemconError, match="shared is a list"):
+    with pytest.raises(nemcon.NemconError, match=r"INVALID_REQUEST.*shared.*a list"):
         nemcon.transact(lambda _: None, shared="stock")
 
 

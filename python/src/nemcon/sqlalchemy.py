@@ -84,22 +84,7 @@ def enlist(
     atomic_requests: AtomicRequests | None = None,
 ) -> Service:
     """Lets requests with a ticket run all their statements on this engine in their caller's transaction."""
-    options = Options(
-        plain,
-        strict,
-        isolation,
-        independent_calls,
-        wait_s,
-        guard,
-        rollback_if,
-        connections,
-        waiting_threads,
-        participant,
-        url,
-        idempotency,
-        services,
-        atomic_requests,
-    )
+    options = Options(**{name: value for name, value in locals().items() if name != "engine"})
     engine = engine if isinstance(engine, Engine) else engine.sync_engine
     private.check(engine)
     name_services(services)
@@ -231,7 +216,8 @@ class Service(BlockingService):
 def _scoped[T](bridge: Bridge, work: Callable[[Transaction], Awaitable[T]]) -> ScopedWork[T]:
     async def run(scope: Scope, transaction: Transaction) -> T:
         transaction._stage = "begun"
-        return returned(scope, transaction, await evaluated_async(await work(transaction)))
+        value: T = await evaluated_async(await work(transaction))
+        return returned(scope, transaction, value)
 
     return lambda scope, ticket, tx: bridge.on_loop(lambda: _run_in(scope, ticket, lambda: run(scope, tx)))
 

@@ -15,7 +15,7 @@ from django.core.handlers.base import BaseHandler
 from django.db.backends.dummy.base import DatabaseWrapper
 from django.http import StreamingHttpResponse
 
-from .._core.patch import require_members
+from .._core.patch import replacing, require_members
 
 TESTED = "6.1.x"
 METHODS = ("connect", "_close", "chunked_cursor", "on_commit", "get_connection_params", "get_new_connection")
@@ -46,12 +46,10 @@ def around_asgi_requests(context: Callable[[Any], Any]) -> None:
     """Runs all of each request in `context(request)`, also what Django does outside its middleware."""
     handle = ASGIHandler.handle
 
-    @functools.wraps(handle)
+    @replacing(ASGIHandler, "handle")
     async def handle_within(handler: Any, request: Any, *args: Any, **kwargs: Any) -> None:
         with context(request):
             await handle(handler, request, *args, **kwargs)
-
-    ASGIHandler.handle = handle_within
 
 
 def around_rendered_exceptions(wrap: Callable[[Any], Any]) -> None:

@@ -11,6 +11,7 @@ from typing import Any
 from sqlalchemy import Connection, RootTransaction, event
 from sqlalchemy.orm import Session, SessionTransaction, SessionTransactionOrigin
 
+from .._core.patch import replacing
 from .._effects.claims import Claimant
 from .._errors import NemconError
 from .._scope.dbapi import StandIn
@@ -38,12 +39,10 @@ def follow_transactions() -> None:
 def _call_before(owner: type, name: str, listener: Callable[[Any], None]) -> None:
     method = getattr(owner, name)
 
-    @functools.wraps(method)
+    @replacing(owner, name)
     def call(self: Any) -> Any:
         listener(self)
         return method(self)
-
-    setattr(owner, name, call)
 
 
 def _loan_of(connection: Connection) -> Loan | None:

@@ -1,11 +1,11 @@
 """Refuses the requests of curl_cffi's sessions to a named service, unless they have a ticket from `invite`."""
 
-import functools
 from typing import Any
 from urllib.parse import urljoin
 
 from curl_cffi.requests import AsyncSession, Headers, Session
 
+from .._core.patch import replacing
 from .call import Call
 from .services import call_to, is_in_transaction
 
@@ -17,19 +17,17 @@ def intercept() -> None:
     async_sessions: Any = AsyncSession
     plain, plain_async = sessions.request, async_sessions.request
 
-    @functools.wraps(plain)
+    @replacing(sessions, "request")
     def request(session: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
         if call := _call_of(session, method, url, options):
             call.refuse(WHY)
         return plain(session, method, url, *args, **options)
 
-    @functools.wraps(plain_async)
+    @replacing(async_sessions, "request")
     async def request_async(session: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
         if call := _call_of(session, method, url, options):
             await call.refuse_async(WHY)
         return await plain_async(session, method, url, *args, **options)
-
-    sessions.request, async_sessions.request = request, request_async
 
 
 def _call_of(session: Any, method: str, url: str, options: dict[str, Any]) -> Call | None:

@@ -1,7 +1,6 @@
 """Tickets for grpcio. The patch lies below all stubs, since a channel without an interceptor could not be noticed."""
 
 import copy
-import functools
 import re
 from collections.abc import Callable
 from typing import Any
@@ -11,7 +10,7 @@ from grpc import _channel
 from grpc.aio import _channel as _aio_channel
 
 from .._core.context import bind, place, within, without_context
-from .._core.patch import require_members
+from .._core.patch import replacing, require_members
 from .._scope.scope import current_scope
 from .call import FAILURE, Answer, Call
 from .grpc_status import REPEAT_TRAILER, http_status_of
@@ -44,7 +43,7 @@ def intercept() -> None:
 def _patch(methods: Any, name: str, in_transaction: Callable[..., Any], instead: Any = None) -> None:
     plain = getattr(methods, name)
 
-    @functools.wraps(plain)
+    @replacing(methods, name)
     def patched(method: Any, *args: Any, **options: Any) -> Any:
         if place.get() is None:
             return plain(method, *args, **options)
@@ -55,8 +54,6 @@ def _patch(methods: Any, name: str, in_transaction: Callable[..., Any], instead:
         if not is_in_transaction():
             return plain(method, *args[:1], **options)
         return in_transaction(method, options, lambda own, given: (instead or plain)(own, *args[:1], **given))
-
-    setattr(methods, name, patched)
 
 
 Invoke = Callable[[Any, dict[str, Any]], Any]
@@ -166,7 +163,7 @@ def _future(method: Any, options: dict[str, Any], invoke: Invoke) -> Any:
     elif scope := current_scope():
         # A callback may run only after the application has caught the error, and has ended its work.
         scope.calls.last_checks.append(
-            bind(lambda: future.done() and _note_unnamed(options.get("metadata"), _answer_of(future)))
+            bind(lambda: _note_unnamed(options.get("metadata"), _answer_of(future)) if future.done() else None)
         )
     future.add_done_callback = lambda callback: add(bind(callback))
     return future

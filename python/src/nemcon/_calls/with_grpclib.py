@@ -1,11 +1,10 @@
 """Refuses grpclib's calls to a named service, unless they have a ticket from `invite`."""
 
-import functools
 from typing import Any
 
 from grpclib.client import Stream
 
-from .._core.patch import require_members
+from .._core.patch import replacing, require_members
 from .addresses import url_of
 from .marks import CONTEXT_HEADER, mark_of, note_answer
 from .services import call_to, is_in_transaction
@@ -18,7 +17,7 @@ def intercept() -> None:
     require_members("grpclib", "0.4", {"Stream._raise_for_grpc_status": streams})
     plain, plain_raise = streams.send_request, streams._raise_for_grpc_status
 
-    @functools.wraps(plain)
+    @replacing(streams, "send_request")
     async def send_request(stream: Any, **options: Any) -> None:
         if is_in_transaction():
             require_members("grpclib", "0.4", dict.fromkeys(MEMBERS, stream))
@@ -30,9 +29,7 @@ def intercept() -> None:
                 stream._metadata[CONTEXT_HEADER] = mark
         await plain(stream, **options)
 
-    @functools.wraps(plain_raise)
+    @replacing(streams, "_raise_for_grpc_status")
     def raise_for_status(stream: Any, status: Any, message: str | None, *rest: Any) -> None:
         note_answer(stream._metadata.get(CONTEXT_HEADER), message)
         plain_raise(stream, status, message, *rest)
-
-    streams.send_request, streams._raise_for_grpc_status = send_request, raise_for_status

@@ -1,9 +1,9 @@
 """Tickets for httpx and httpx2. Transports lie below redirects and authentication, so each request gets a ticket."""
 
 import copy
-import functools
 from typing import Any
 
+from .._core.patch import replacing
 from .._errors import FAILURE_HEADER
 from .call import Answer, Call, http_answer
 from .marks import CONTEXT_HEADER, mark_of, note_answer
@@ -18,7 +18,7 @@ def intercept(httpx: Any) -> None:
 def _intercept_sync(httpx: Any) -> None:
     plain = httpx.HTTPTransport.handle_request
 
-    @functools.wraps(plain)
+    @replacing(httpx.HTTPTransport, "handle_request")
     def handle(transport: Any, request: Any) -> Any:
         call = _call_of(request)
         if call is None:
@@ -31,13 +31,11 @@ def _intercept_sync(httpx: Any) -> None:
 
         return call.run(lambda: plain(transport, _with_ticket(request, call)), probe, _answer_of)
 
-    httpx.HTTPTransport.handle_request = handle
-
 
 def _intercept_async(httpx: Any) -> None:
     plain = httpx.AsyncHTTPTransport.handle_async_request
 
-    @functools.wraps(plain)
+    @replacing(httpx.AsyncHTTPTransport, "handle_async_request")
     async def handle(transport: Any, request: Any) -> Any:
         call = _call_of(request)
         if call is None:
@@ -53,8 +51,6 @@ def _intercept_async(httpx: Any) -> None:
             return _read(httpx, response, await response.aread()), _answer_of(response)
 
         return await call.run_async(send, probe)
-
-    httpx.AsyncHTTPTransport.handle_async_request = handle
 
 
 def _call_of(request: Any) -> Call | None:

@@ -1,6 +1,5 @@
 """Refuses the requests of Tornado's clients to a named service, unless they have a ticket from `invite`."""
 
-import functools
 from contextlib import nullcontext
 from typing import Any
 
@@ -8,6 +7,7 @@ from tornado.httpclient import AsyncHTTPClient, HTTPRequest
 from tornado.simple_httpclient import SimpleAsyncHTTPClient
 
 from .._core.context import without_context
+from .._core.patch import replacing
 from .services import call_to, is_in_transaction
 
 
@@ -15,7 +15,7 @@ def intercept() -> None:
     clients: Any = AsyncHTTPClient
     plain = clients.fetch
 
-    @functools.wraps(plain)
+    @replacing(clients, "fetch")
     def fetch(client: Any, request: Any, raise_error: bool = True, **options: Any) -> Any:
         if not is_in_transaction():
             return plain(client, request, raise_error, **options)
@@ -28,5 +28,3 @@ def intercept() -> None:
         given = request if isinstance(request, HTTPRequest) else HTTPRequest(request, **options)
         call = call_to(given.method, given.url, dict(given.headers).items())
         return send() if call is None else call.refuse_on_loop("it was sent by Tornado. Use httpx.", send)
-
-    clients.fetch = fetch

@@ -1,13 +1,13 @@
 """Tickets for urllib. Any other request by http.client is refused, since nothing tells when such a call has failed."""
 
 import copy
-import functools
 from http.client import HTTPS_PORT, HTTPConnection
 from typing import Any
 from urllib.request import AbstractHTTPHandler
 
 from .._core.client import _opener
 from .._core.context import place, without_context
+from .._core.patch import replacing
 from .._errors import FAILURE_HEADER
 from .addresses import url_of
 from .call import http_answer
@@ -23,7 +23,7 @@ def intercept() -> None:
 def _carry_tickets(handlers: Any) -> None:
     plain = handlers.do_open
 
-    @functools.wraps(plain)
+    @replacing(handlers, "do_open")
     def do_open(handler: Any, http_class: Any, req: Any, **options: Any) -> Any:
         if getattr(handler, "parent", None) is _opener and not req.has_header("Nemcon-call"):
             # This is the probe of `fetch`.
@@ -46,25 +46,21 @@ def _carry_tickets(handlers: Any) -> None:
 
         return call.run(lambda: send(False), lambda: send(True), lambda got: http_answer(got.status, got.headers))
 
-    handlers.do_open = do_open
-
 
 def _watch_connections(connections: Any) -> None:
     """urllib3 and requests pass here too."""
     plain, plain_response = connections.endheaders, connections.getresponse
 
-    @functools.wraps(plain)
+    @replacing(connections, "endheaders")
     def endheaders(connection: Any, *args: Any, **kwargs: Any) -> None:
         connection._nemcon_mark = _check_request(connection) if place.get() and connection._buffer else None
         plain(connection, *args, **kwargs)
 
-    @functools.wraps(plain_response)
+    @replacing(connections, "getresponse")
     def getresponse(connection: Any) -> Any:
         response = plain_response(connection)
         note_answer(getattr(connection, "_nemcon_mark", None), response.getheader(FAILURE_HEADER))
         return response
-
-    connections.endheaders, connections.getresponse = endheaders, getresponse
 
 
 def _check_request(connection: Any) -> str | None:

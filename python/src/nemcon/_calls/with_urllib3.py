@@ -1,13 +1,12 @@
 """Tickets for urllib3 and requests. The patch lies below redirects and retries, since a ticket serves one try."""
 
-import functools
 from typing import Any
 
 from urllib3 import HTTPConnectionPool
 from urllib3._collections import HTTPHeaderDict
 
 from .._core.context import without_context
-from .._core.patch import require_members
+from .._core.patch import replacing, require_members
 from .addresses import url_of
 from .call import http_answer
 from .services import call_to
@@ -18,7 +17,7 @@ def intercept() -> None:
     require_members("urllib3", "2.8", {"HTTPConnectionPool._make_request": pools})
     plain = pools._make_request
 
-    @functools.wraps(plain)
+    @replacing(pools, "_make_request")
     def make_request(pool: Any, conn: Any, method: str, url: str, *args: Any, **options: Any) -> Any:
         given = options.get("headers") or {}
         call = call_to(method, url_of(pool.scheme, pool.host, pool.port, url), given.items())
@@ -48,5 +47,3 @@ def intercept() -> None:
             response._connection = options.get("response_conn")
             response.release_conn()
         return response
-
-    pools._make_request = make_request

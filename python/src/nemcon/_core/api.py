@@ -26,7 +26,6 @@ SILENCE_S = 3.0
 ROUND_PAUSE_S = 0.1
 # Most requests must not be repeated, so none is sent on a connection that the server may be closing as idle.
 IDLE_S = 2.0
-RETRYABLE_ABORTS = ("CONFLICT", "COORDINATOR_RESTARTED", "BRANCH_LOST", "IDLE_TIMEOUT", "PARTICIPANT_UNREACHABLE")
 # With TLS 1.3 a server refuses a certificate after the handshake, while the client writes or reads.
 TLS_REFUSALS = (ssl.SSLError, ConnectionResetError, BrokenPipeError)
 
@@ -64,6 +63,10 @@ class _Kept:
 
 class _Unreached(NemconError):
     """No connection was made, so any request may go to the next address."""
+
+
+class _OtherProgram(NemconError):
+    """The answer is neither nemcon's nor that of a load balancer without a server, so a run does not ask again."""
 
 
 class Api:
@@ -127,6 +130,7 @@ class Api:
                         self._pass_over(address)
                     raise _problem_in(answer)
                 except NemconError as error:
+                    error.retryable &= not isinstance(error, _OtherProgram)
                     # The end of the time says less than the failure before it.
                     if told is not None and error.reason == "DEADLINE_EXCEEDED" and not error.retryable:
                         raise told from None
@@ -151,7 +155,6 @@ class Api:
         kept = _Kept.take(address)
         connection = kept.connection
         kind: type[NemconError] = _Unreached
-        may_pass = True
         try:
             connection.timeout = timeout_s if len(self._addresses) == 1 else min(timeout_s, SILENCE_S)
             if connection.sock is None:
@@ -163,8 +166,7 @@ class Api:
                 connection.request(method, urlsplit(address).path + path, body, own)
                 response = connection.getresponse()
             content = self.body_of(response)
-            # Another program's page is no outage, unless it has the status of a load balancer without a server.
-            may_pass = response.status >= 500
+            kind = _OtherProgram if response.status < 500 else NemconError
             answer: dict[str, Any] = json.loads(content)
         except BaseException as error:
             connection.close()
@@ -172,7 +174,7 @@ class Api:
                 raise
             self._pass_over(address)
             self.left_s()
-            raise kind("COORDINATOR_UNREACHABLE", _no_answer(address, error), may_pass) from error
+            raise kind("COORDINATOR_UNREACHABLE", _no_answer(address, error), retryable=True) from error
         kept.used_at, _thread.kept = time.monotonic(), kept
         return response.status, answer
 
@@ -198,9 +200,8 @@ def _problem_in(answer: dict[str, Any]) -> NemconError:
         held = OutcomeUnknown("KEY_IN_PROGRESS", detail)
         held.retryable = True
         return held
-    if answer.get("outcome") == "aborted":
-        return TransactionAborted(reason, detail, reason in RETRYABLE_ABORTS)
-    refusal = NemconError(reason, detail, answer.get("retryable", False))
+    kind = TransactionAborted if answer.get("outcome") == "aborted" else NemconError
+    refusal = kind(reason, detail, answer.get("retryable", False))
     refusal._abort_reason = answer.get("abortReason", "")
     return refusal
 

@@ -1,7 +1,8 @@
 """Results whose work has not run when their function returns, and would then run outside the transaction."""
 
 import inspect
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from contextlib import AbstractContextManager
 from typing import Any
 
 
@@ -29,6 +30,17 @@ async def evaluated_async(value: Any) -> Any:
     if isinstance(value, AsyncIterator) and not _is_file_or_result(value):
         return _AsyncReplay(value, [item async for item in value])
     return evaluated(value)
+
+
+def each_within(body: Iterable[bytes], block: Callable[[], AbstractContextManager[None]]) -> Iterator[bytes]:
+    """A server reads a body after its application has returned. That still belongs to the request."""
+    chunks = iter(body)
+    while True:
+        with block():
+            chunk = next(chunks, None)
+        if chunk is None:
+            return
+        yield chunk
 
 
 def _is_file_or_result(iterator: object) -> bool:

@@ -7,6 +7,11 @@ from typing import Any
 from .._errors import NemconError
 
 
+def replacing(owner: object, name: str) -> Callable[[Callable[..., Any]], None]:
+    """A decorator that puts its function in the place of a method."""
+    return lambda own: setattr(owner, name, functools.wraps(getattr(owner, name))(own))
+
+
 def method_of(instance: Any, name: str) -> Callable[..., Any]:
     """What a patch of one object has to call. Another tool may patch its class later, so that is asked at each call."""
     own: Callable[..., Any] | None = vars(instance).get(name)

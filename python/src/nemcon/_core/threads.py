@@ -9,6 +9,7 @@ from types import MethodType
 from typing import Any
 
 from .context import bind, current_request, place, within
+from .patch import replacing
 
 
 @functools.cache
@@ -37,7 +38,7 @@ def _patch_threads() -> None:
     start: Any = threading.Thread.start
     submit: Any = ThreadPoolExecutor.submit
 
-    @functools.wraps(start)
+    @replacing(threading.Thread, "start")
     def start_bound(thread: Any) -> None:
         if place.get() is not None:
             run = bind(thread.run)
@@ -53,7 +54,7 @@ def _patch_threads() -> None:
             thread.run = MethodType(run_once, thread)
         start(thread)
 
-    @functools.wraps(submit)
+    @replacing(ThreadPoolExecutor, "submit")
     def submit_bound(executor: ThreadPoolExecutor, job: Any, /, *args: Any, **kwargs: Any) -> Any:
         # Jobs for another interpreter are pickled.
         if place.get() is None or type(executor).__name__ == "InterpreterPoolExecutor":
@@ -66,6 +67,3 @@ def _patch_threads() -> None:
             add = future.add_done_callback
             future.add_done_callback = lambda callback: add(bind(callback))
         return future
-
-    threading.Thread.start = start_bound  # type: ignore[method-assign,assignment]
-    ThreadPoolExecutor.submit = submit_bound  # type: ignore[method-assign,assignment]

@@ -5,13 +5,14 @@ since the probe of another route proves the whole address.
 
 import functools
 import sys
-from collections.abc import Iterator
 from contextlib import suppress
 from importlib import import_module
 from types import FunctionType, MethodType
 from typing import Any
 
 from .._core.context import arriving, precedes_join
+from .._core.lazy import each_within
+from .._core.patch import replacing
 from .._errors import NemconError
 
 UNGUARDED = (
@@ -36,7 +37,8 @@ def _leads_to_guarded(app: object, seen: set[int]) -> bool:
         return False
     seen.add(id(app))
     held = [app.__self__] if isinstance(app, MethodType) else list(getattr(app, "__dict__", {}).values())
-    for cell in (app.__closure__ or ()) if isinstance(app, FunctionType) else ():
+    cells: tuple[Any, ...] = (app.__closure__ or ()) if isinstance(app, FunctionType) else ()
+    for cell in cells:
         with suppress(ValueError):
             held.append(cell.cell_contents)
     return issubclass(kind, tuple(_guarded)) or any(_leads_to_guarded(each, seen) for each in held)
@@ -48,36 +50,25 @@ def guard_flask() -> None:
     call = flask.__call__
     closing_iterator = import_module("werkzeug.wsgi").ClosingIterator
 
-    @functools.wraps(call)
+    @replacing(flask, "__call__")
     def guarded(app: Any, environ: dict[str, Any], start_response: Any) -> Any:
         has_ticket = "HTTP_NEMCON_TICKET" in environ
         with arriving(has_ticket):
             body = call(app, environ, start_response)
             if not precedes_join():
                 return body
-        return closing_iterator(_guarded_chunks(iter(body)), getattr(body, "close", None))
+        return closing_iterator(each_within(body, lambda: arriving(has_ticket=True)), getattr(body, "close", None))
 
-    flask.__call__ = guarded
     _guarded.append(flask)
-
-
-def _guarded_chunks(chunks: Iterator[bytes]) -> Iterator[bytes]:
-    while True:
-        with arriving(has_ticket=True):
-            chunk = next(chunks, None)
-        if chunk is None:
-            return
-        yield chunk
 
 
 @functools.cache
 def guard_asgi(kind: Any) -> None:
     call = kind.__call__
 
-    @functools.wraps(call)
+    @replacing(kind, "__call__")
     async def guarded(app: Any, scope: Any, receive: Any, send: Any) -> None:
         with arriving(has_ticket=any(name == b"nemcon-ticket" for name, _ in scope.get("headers", ()))):
             await call(app, scope, receive, send)
 
-    kind.__call__ = guarded
     _guarded.append(kind)

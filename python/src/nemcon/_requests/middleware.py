@@ -10,7 +10,7 @@ from http.client import responses
 from typing import Any
 
 from .._core.context import ReadOnlyCall, sharing_transactions, within, without_context, without_ticket
-from .._core.lazy import evaluated, finished
+from .._core.lazy import each_within, evaluated, finished
 from .._core.source import Source
 from .._core.statuses import may_write
 from .._core.warnings import warn
@@ -338,14 +338,7 @@ def _close(body: Iterable[bytes]) -> None:
 
 
 def plain_chunks(body: Iterable[bytes], call: ReadOnlyCall | None) -> Iterator[bytes]:
-    """The server reads a body after the middleware has returned. That still belongs to the request."""
-    chunks = iter(body)
-    while True:
-        with without_ticket(call):
-            chunk = next(chunks, None)
-        if chunk is None:
-            return
-        yield chunk
+    return each_within(body, lambda: without_ticket(call))
 
 
 class _PlainBody:

@@ -6,6 +6,7 @@ from typing import Any
 from urllib.parse import quote
 
 from .._core.exchange import TRANSACTION_HEADER, Exchange
+from .._core.patch import replacing
 from .keyed_middleware import asgi_header, wsgi_path
 
 # The entry of an ASGI scope with the request's Exchange.
@@ -50,11 +51,9 @@ def name_in_starlettes_error_page() -> None:
     middleware = import_module("starlette.middleware.errors").ServerErrorMiddleware
     call = middleware.__call__
 
-    @functools.wraps(call)
+    @replacing(middleware, "__call__")
     async def call_naming(self: Any, scope: Any, receive: Any, send: Any) -> None:
         await call(self, scope, receive, naming_asgi(scope, send))
-
-    middleware.__call__ = call_naming
 
 
 def _replacing[Text: (str, bytes)](headers: Any, name: Text, value: Text) -> list[tuple[Text, Text]]:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from importlib import import_module
 from typing import Any
 
+from .._core.patch import replacing
 from .._scope.scope import current_scope
 
 
@@ -33,13 +34,11 @@ def watch_flask() -> None:
     # The router raises this to add a slash to a path, before any handler has run.
     routing = import_module("werkzeug.routing").RequestRedirect
 
-    @functools.wraps(handle)
+    @replacing(flask, "handle_user_exception")
     def noted(app: Any, error: Exception) -> Any:
         if not isinstance(error, routing):
             note_exception()
         return handle(app, error)
-
-    flask.handle_user_exception = noted
 
 
 @functools.cache
@@ -47,7 +46,7 @@ def watch_starlette() -> None:
     middleware = import_module("starlette.middleware.exceptions").ExceptionMiddleware
     add = middleware.add_exception_handler
 
-    @functools.wraps(add)
+    @replacing(middleware, "add_exception_handler")
     def add_noting(self: Any, key: Any, handler: Callable[..., Any]) -> None:
         async def noted(*args: Any) -> Any:
             note_exception()
@@ -56,5 +55,3 @@ def watch_starlette() -> None:
         # Starlette awaits an object whose `__call__` is a coroutine function, and runs other handlers in a thread.
         is_async = any(inspect.iscoroutinefunction(each) for each in (handler, type(handler).__call__))
         add(self, key, noted if is_async else noting(handler))
-
-    middleware.add_exception_handler = add_noting

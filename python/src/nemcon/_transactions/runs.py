@@ -56,23 +56,19 @@ class Begin:
     shared: Sequence[str] = ()
 
     def fields(self) -> dict[str, object]:
-        key, key_at = self.key, self.key_at or self.participant or os.environ.get("NEMCON_PARTICIPANT")
-        if type(self.attempts) is not int or self.attempts < 1:
-            raise _invalid("attempts is a whole number of at least 1.")
-        if not isinstance(self.shared, (list, tuple)):
-            raise _invalid('shared is a list of participants, such as ["stock"].')
-        if self.fingerprint is not None and (key is None or not isinstance(self.fingerprint, str)):
-            raise _invalid("A fingerprint is a str, and needs a key.")
-        fields = {"participant": self.participant, "attempts": min(self.attempts, UNTIL_TIMEOUT), "shared": self.shared}
-        if key is None:
+        """nemcon checks them, except for what only Python knows of a key."""
+        fields = {"participant": self.participant, "attempts": self.attempts, "shared": self.shared}
+        fields["fingerprint"] = "" if self.fingerprint is None else self.fingerprint
+        if (key := self.key) is None:
             return fields
         if not isinstance(key, str):
             raise _invalid(f"An idempotency key is a str, not {type(key).__name__}. Pass str(key).")
-        if not (key.isascii() and key.isprintable()):
-            raise _invalid("An idempotency key consists of printable ASCII characters.")
+        if not key.isprintable():
+            raise _invalid("An idempotency key consists of printable characters.")
         if re.search(r"(^|[^A-Za-z0-9])(None|undefined)$", key):
             raise _invalid("The key ends in None or undefined, so its id is missing. Check the id.")
-        return {**fields, "key": key, "keyAt": key_at or "", "fingerprint": self.fingerprint or ""}
+        key_at = self.key_at or self.participant or os.environ.get("NEMCON_PARTICIPANT", "")
+        return {**fields, "key": key, "keyAt": key_at}
 
 
 def _invalid(detail: str) -> NemconError:
