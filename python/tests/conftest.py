@@ -11,6 +11,7 @@ from urllib.error import HTTPError
 from urllib.request import Request
 
 import pytest
+from django.db.backends.postgresql.base import DatabaseWrapper
 from stacks import Alchemy, Django, Stack, admin, sold, urlopen
 from topics import Topic
 
@@ -48,6 +49,13 @@ if "MUTANT_UNDER_TEST" in os.environ:
 @pytest.fixture(autouse=True)
 def forget_warnings() -> None:
     warnings._minutes.clear()
+
+
+@pytest.fixture(autouse=True)
+def forget_djangos_pool() -> None:
+    """A server's thread that closes its connection late makes the pool of an earlier test anew."""
+    if pool := DatabaseWrapper._connection_pools.pop("default", None):
+        pool.close()
 
 
 @pytest.fixture
