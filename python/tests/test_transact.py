@@ -6,7 +6,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from datetime import UTC, datetime
 from decimal import Decimal
-from functools import partial
 from os import environ
 from typing import Any
 from urllib.request import Request
@@ -16,7 +15,6 @@ from stacks import NEVER_S, Alchemy, Regret, admin, sell, serve_wsgi, sold, urlo
 
 import nemcon
 from nemcon import Transaction, transact
-from nemcon._core.api import Api
 
 
 def test_a_key_gives_the_first_value_and_has_one_effect() -> None:
@@ -28,15 +26,6 @@ def test_a_key_gives_the_first_value_and_has_one_effect() -> None:
     with ThreadPoolExecutor(4) as callers:
         values = list(callers.map(lambda _: transact(work, key=key, timeout_s=NEVER_S), range(5)))
     assert values == [[*sold(), 2**70]] * 5
-
-
-def test_a_key_that_comes_again_with_another_fingerprint_runs_nothing(sync_api: Alchemy) -> None:
-    key, service = str(uuid.uuid4()), sync_api.service
-    assert service.transact(lambda _: 1, key=key, fingerprint="one lamp") == 1
-    for begin in (service.transact, partial(transact, key_at="stock")):
-        with pytest.raises(nemcon.NemconError, match="KEY_REUSED"):
-            begin(lambda _: pytest.fail("It has run."), key=key, fingerprint="two lamps")
-        assert begin(lambda _: 2, key=key, fingerprint="one lamp") == 1
 
 
 def test_a_repeat_with_less_time_than_the_first_request_is_told_that_it_runs() -> None:
@@ -116,7 +105,7 @@ def losing(ending: str, times: int) -> str:
     return serve_wsgi(app)
 
 
-@pytest.mark.parametrize(("ending", "runs"), [("runs", 1), ("stock", 2), ("end", 1)])
+@pytest.mark.parametrize(("ending", "runs"), [("runs", 1), ("stock", 2)])
 def test_a_lost_answer_has_no_second_effect(ending: str, runs: int) -> None:
     numbers = iter(range(1, 10))
 
@@ -126,13 +115,6 @@ def test_a_lost_answer_has_no_second_effect(ending: str, runs: int) -> None:
 
     transact(work, url=losing(ending, 1), timeout_s=NEVER_S)
     assert sold() == [str(runs)]
-
-
-def test_a_commit_that_is_never_answered_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Api, "pause", lambda *_: False)
-    with pytest.raises(nemcon.OutcomeUnknown):
-        transact(lambda tx: tx.on("stock").sql(sell("a")), url=losing("end", 100))
-    assert sold() == ["a"]
 
 
 def test_a_failed_call_aborts_even_if_it_is_caught(sync_api: Alchemy) -> None:

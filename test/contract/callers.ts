@@ -82,8 +82,11 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
   test("work commits whichever calls its previous run has made", async () => {
     const [stock, billing] = [call("stock", add("b")), call("billing", add("c"))];
     const items = [];
-    for (const steps of [[stock], [add("a")], [billing, stock], [stock]]) items.push((await outcomeOf(steps)).items);
-    expect(items).toEqual(["stock.b", "orders.a", "stock.b billing.c", "stock.b"]);
+    for (const steps of [[stock], [add("a")], [billing, stock], [stock], [billing]]) {
+      items.push((await outcomeOf(steps)).items);
+      for (let run = 1; run < (traits.likeRuns ?? 1); run++) await outcomeOf(steps);
+    }
+    expect(items).toEqual(["stock.b", "orders.a", "stock.b billing.c", "stock.b", "billing.c"]);
   });
 
   test.for([
@@ -170,6 +173,11 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
         items: "",
       });
       expect(posts()).toEqual(["POST /pay", "POST /pay"]);
+    });
+
+    test.for([401, 408, 429])("so work that repeats a write after a %i commits in its next run", async (status) => {
+      const steps = [`FIRST ${call("stock", add("b"), `STATUS ${status}`)}`, call("stock", add("b"))];
+      expect(await outcomeOf(steps)).toMatchObject({ ended: "committed", runs: 2, items: "stock.b" });
     });
 
     test.for([
