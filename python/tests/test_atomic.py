@@ -10,7 +10,7 @@ from typing import Annotated, Any
 
 import fastapi
 import pytest
-from sqlalchemy import NullPool, text
+from sqlalchemy import NullPool, event, text
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
 from stacks import NEVER_S, Alchemy, Regret, Stack, sell, sold, url_for
@@ -56,6 +56,32 @@ def test_work_runs_again_after_a_conflict_and_a_lost_connection(stack: Stack, to
         stack.auto(statements.pop(0))
 
     assert (stack.call(lambda: stack.atomic(work))[0], topic.news(), sold()) == (200, [1], ["a"])
+
+
+def test_work_that_has_not_begun_takes_no_attempt() -> None:
+    stack, losses = Alchemy("psycopg"), [True, True]
+    event.listen(stack.engine, "checkout", lambda connection, *_: losses and losses.pop() and connection.close())
+    assert (stack.atomic(lambda: stack.auto("SELECT 7"), attempts=1), losses) == ([7], [])
+
+
+@pytest.mark.parametrize(
+    ("sql", "catches", "kind", "reason"),
+    [
+        ("LISTEN sales", False, nemcon.NemconError, "INVALID_REQUEST"),
+        ("LISTEN sales", True, nemcon.TransactionAborted, "NOT_JOINED"),
+        (CONFLICT, False, nemcon.TransactionAborted, "CONFLICT"),
+    ],
+)
+def test_a_refusal_is_raised_again_unless_the_work_has_caught_it(
+    sync_api: Alchemy, sql: str, catches: bool, kind: type, reason: str
+) -> None:
+    def work() -> None:
+        with suppress(Exception if catches else Regret):
+            sync_api.auto(sql)
+
+    with pytest.raises(nemcon.NemconError) as raised:
+        sync_api.atomic(work, attempts=1)
+    assert (type(raised.value), raised.value.reason) == (kind, reason)
 
 
 def test_nothing_begins_within_a_plain_local_transaction(stack: Stack) -> None:

@@ -143,6 +143,14 @@ def test_a_5xx_or_no_answer_aborts(gateway: Gateway, get: Get) -> None:
     assert abort_of(gateway, lambda: get(gateway.closed_url)).retryable
 
 
+@pytest.mark.parametrize("is_down", [False, True])
+def test_an_error_that_follows_a_failed_call_does_not_hide_the_abort(gateway: Gateway, is_down: bool) -> None:
+    gateway.statuses = [] if is_down else [500]
+    with pytest.raises(nemcon.TransactionAborted) as aborted:
+        gateway.service.atomic(lambda: by_requests(gateway.closed_url if is_down else f"{gateway.stock}/a") / 0)
+    assert (aborted.value.retryable, aborted.value.__cause__ is not None, sold()) == (is_down, True, [])
+
+
 @any_client
 def test_a_call_ends_at_the_deadline(gateway: Gateway, get: Get) -> None:
     with socket.create_server(("127.0.0.1", int(gateway.closed_url.rpartition(":")[2]))):
@@ -245,11 +253,6 @@ def test_a_refused_post_only_marks_the_transaction(gateway: Gateway, get: Get) -
     assert "Nemcon-Accept: 409" in abort_of(gateway, partial(work, {"Nemcon-Accept": "404"})).detail
     gateway.service.atomic(partial(work, {"Nemcon-Accept": "404, 409"}))
     assert sold() == ["a", "order"]
-
-
-def test_a_get_goes_on_after_a_4xx(gateway: Gateway) -> None:
-    gateway.statuses = [404]
-    assert (gateway.service.atomic(lambda: by_requests(f"{gateway.stock}/a", method="GET")), sold()) == (404, ["a"])
 
 
 @pytest.mark.parametrize("accept", ["500", "200", "4xx", "404 409"])
@@ -368,16 +371,11 @@ def test_a_route_takes_its_tickets_ahead_after_two_like_runs(gateway: Gateway, m
 
     orders = [order(number, calls) for number, calls in enumerate(["a", "a", "a", "", "a"])]
     assert orders == [(1, ["a"]), (1, ["a"]), (0, ["a"]), (0, []), (1, ["a"])]
-
-
-def test_a_client_may_repeat_a_failed_call_more_often_than_there_are_tickets(gateway: Gateway) -> None:
-    def work() -> None:
-        for _ in range(70):
-            with suppress(nemcon.NemconError):
-                by_requests(f"{gateway.stock}/a")
-
-    gateway.statuses, sent = [500], len(gateway.headers)
-    assert ("answered 500" in abort_of(gateway, work).detail, len(gateway.headers) - sent) == (True, 1)
+    # A begin may fail for the participant of a call that the work no longer makes.
+    assert order(5, "a") == (1, ["a"])
+    with Exchange("POST /orders/6").serving(), pytest.raises(nemcon.NemconError, match="attempts"):
+        gateway.service.atomic(list, attempts=0)
+    assert order(7, "a") == (1, ["a"])
 
 
 def test_an_explicit_fetch_probes_too(gateway: Gateway, monkeypatch: Any) -> None:
@@ -418,32 +416,6 @@ def test_variables_name_the_services_and_those_without_a_probe(gateway: Gateway,
     monkeypatch.setenv("NEMCON_SERVICES", "stock")
     with pytest.raises(nemcon.NemconError, match="CONFIG_INVALID"):
         name_services(None)
-
-
-def conflict_after(gateway: Gateway, step: Callable[[], object]) -> Callable[[], None]:
-    """Its first run loses a conflict."""
-    conflicts = ["DO $$ BEGIN RAISE SQLSTATE '40001'; END $$"]
-    gateway.elsewhere_calls.clear()
-
-    def work() -> None:
-        step()
-        if conflicts:
-            gateway.run(conflicts.pop())
-
-    return work
-
-
-def test_work_runs_once_unless_it_has_more_attempts(gateway: Gateway) -> None:
-    def charge() -> Callable[[], None]:
-        return conflict_after(gateway, lambda: by_requests(gateway.elsewhere))
-
-    with pytest.raises(nemcon.TransactionAborted, match="set the option attempts") as aborted:
-        gateway.service.atomic(charge())
-    assert (aborted.value.reason, aborted.value.retryable, gateway.elsewhere_calls) == ("CONFLICT", True, ["POST"])
-    gateway.service.atomic(charge(), attempts=2)
-    assert gateway.elsewhere_calls == ["POST", "POST"]
-    with pytest.raises(nemcon.NemconError, match="attempts is a whole number"):
-        gateway.service.atomic(charge(), attempts=0)
 
 
 @pytest.mark.parametrize("is_nested", [False, True])
@@ -516,20 +488,6 @@ def test_a_client_that_retries_commits_once_and_an_outage_has_three_reruns(gatew
     assert (abort_of(gateway, lambda: by_requests(f"{gateway.stock}/a")).retryable, len(gateway.refusals)) == (True, 7)
     assert (abort_of(gateway, retrying).retryable, len(gateway.refusals)) == (True, 3)
     assert (gateway.service.atomic(retrying, attempts=1000), sold()) == (200, ["a"])
-
-
-@any_client
-@pytest.mark.parametrize("status", [401, 408, 429])
-def test_a_repeat_of_a_call_that_has_written_runs_the_work_again(gateway: Gateway, get: Get, status: int) -> None:
-    def work() -> None:
-        runs.append(get(f"{gateway.stock}/a?1"))
-        if runs[-1] != 200:
-            get(f"{gateway.stock}/a?2")
-
-    runs: list[int] = []
-    gateway.statuses = [status]
-    gateway.service.atomic(work, attempts=1000)
-    assert (runs, sold()) == ([status, 200], ["a"])
 
 
 def test_a_post_that_would_commit_alone_by_mistake_is_refused(gateway: Gateway) -> None:

@@ -13,7 +13,7 @@ from urllib.request import Request
 import pytest
 from stacks import NEVER_S, Alchemy, Regret, sell, serve_wsgi, sold, urlopen
 
-from nemcon import NemconError, Transaction, TransactionAborted, join, transact
+from nemcon import NemconError, OutcomeUnknown, Transaction, TransactionAborted, join, transact
 from nemcon._core.api import Api
 from nemcon._core.values import to_json
 
@@ -21,6 +21,7 @@ REFUSED = {"reason": "INVALID_REQUEST"}
 OVERLOADED = {"reason": "OVERLOADED", "retryable": True}
 INTERNAL = {"reason": "INTERNAL"}
 UNKNOWN = {"outcome": "unknown"}
+FORGOTTEN = {"next": "return", "transaction": "", "outcome": "unknown", "detail": ""}
 
 
 def failing(ending: str, *failures: Any) -> str:
@@ -48,6 +49,7 @@ def failing(ending: str, *failures: Any) -> str:
         ("stock", [OVERLOADED], 2, ["a", "b"]),
         ("stock", [UNKNOWN], 2, ["a", "b"]),
         ("stock", [INTERNAL], "INTERNAL", []),
+        ("", [None, OVERLOADED, None, {"reason": "DEADLINE_EXCEEDED"}], "OVERLOADED", []),
         ("end", [REFUSED], "INVALID_REQUEST", []),
         ("end", [OVERLOADED], 1, ["a", "b"]),
     ],
@@ -67,6 +69,26 @@ def test_a_failure_at_each_step(ending: str, failures: list[Any], result: object
     except NemconError as error:
         ended = error.reason
     assert (ended, sold()) == (result, rows)
+
+
+def test_a_commit_is_asked_for_longer_than_an_abort(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("nemcon._core.run.ABORT_S", 0.001)
+    assert transact(lambda _: 7, url=failing("end", OVERLOADED, OVERLOADED), timeout_s=NEVER_S) == 7
+
+
+def test_an_outcome_that_is_no_longer_kept_is_unknown() -> None:
+    with pytest.raises(OutcomeUnknown, match="KEY_EXPIRED"):
+        transact(str, key=str(uuid.uuid4()), url=failing("runs", FORGOTTEN))
+
+
+def test_work_that_returns_after_its_time_does_not_commit() -> None:
+    def work(tx: Transaction) -> None:
+        tx.on("stock").sql(sell("a"))
+        tx._api.deadline = 0
+
+    with pytest.raises(TransactionAborted, match="TIMEOUT"):
+        transact(work, timeout_s=NEVER_S)
+    assert sold() == []
 
 
 def test_no_pause_or_request_outlasts_the_deadline(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -146,6 +168,15 @@ def test_a_failed_call_aborts_with_its_reason(report: Any, error: Exception, rea
     assert ended.value.args == ((reason, reason == "CONFLICT"),)
 
 
+def test_a_conflict_whose_first_report_is_lost_stays_a_conflict(sync_api: Alchemy) -> None:
+    def call(_: str) -> None:
+        raise NemconError("CONFLICT", "A row is held.")
+
+    sync_api.configure(url=failing("orders", None, INTERNAL))
+    with pytest.raises(TransactionAborted, match=r"^CONFLICT.*set the option attempts"):
+        sync_api.service.transact(lambda tx: tx.on("orders").invite(call))
+
+
 def test_a_redirect_is_a_failed_call(sync_api: Alchemy) -> None:
     with pytest.raises(TransactionAborted, match=r"answered 300\."):
         transact(lambda tx: tx.on("stock").fetch(sync_api.request(lambda: 300)))
@@ -157,7 +188,9 @@ def test_a_key_is_printable_text_and_a_result_without_one_any_value() -> None:
     for options in ({"key": ""}, {"key": "\ud800"}, {"fingerprint": "lamp"}, {"key": key, "fingerprint": 7}):
         with pytest.raises(NemconError, match="INVALID_REQUEST"):
             transact(str, **options)
-    assert isinstance(transact(lambda tx: tx), Transaction)
+    ended = transact(lambda tx: tx)
+    with pytest.raises(NemconError, match=r"NOT_ACTIVE: \S+ has ended\.$"):
+        ended.on("stock").sql(sell("late"))
 
 
 def test_a_time_keeps_its_zone_or_its_lack_of_one() -> None:
