@@ -23,7 +23,9 @@ import { openSqliteResource } from "./resources/sqlite/index.ts";
 import { skipWhatWasUsed } from "./tables/sqlite/tables.ts";
 import {
   countWaiting,
+  hasMessages,
   positionsIn,
+  proveReceipts,
   settleWaiting,
   type RestoredCopy,
   type TopicPosition,
@@ -116,11 +118,13 @@ export function restoreParticipant(
   const renewed = restoreUnderNewName({ ...copy, final }, renewedWith, (database, renewJournal) => {
     // The topics' own positions are about to jump.
     const ofTopics = positionsIn(database).filter(({ consumer }) => consumer === undefined);
+    const isWhole = !isExternal && isOwn && hasMessages(database);
     const renew = (lastLost: number): void => {
       const restored = { home: isExternal ? "" : renewal.node, lastLost };
       const handled = positionsIn(database).filter(({ consumer }) => consumer !== undefined);
       found = waitingIn(database, waitingChoice, restored, [...ofTopics, ...handled]);
       settleWaiting(database, waitingChoice, restored);
+      proveReceipts(database, isWhole);
       settleOutbox(database, waitingChoice);
       renewJournal();
     };

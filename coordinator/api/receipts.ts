@@ -8,6 +8,7 @@ import { assert, type NodeId } from "../../protocols/index.ts";
 import type { Clock } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/base/errors/index.ts";
 import {
+  limits,
   packWork,
   RETRIES_LANE,
   unpackResults,
@@ -145,8 +146,9 @@ export class Receipts {
       this.options.coordinator.interactive.execute(transaction, at, packWork([operation]), WORK_MS, false, "");
     const kept = await run(home, { ...receipt, act: "keep", other: participant, found: 0 });
     if (kept.kind !== "done" || act === null) return kept;
-    const found = Number(unpackResults(kept.result)[0]?.rows[0]?.[0]);
-    return run(participant, { ...receipt, act, other: home, found });
+    const [found, isProven] = unpackResults(kept.result)[0]?.rows[0] ?? [];
+    const unproven = act === "settle" && isProven !== 1n && ({ effects: "unproven" } as const);
+    return run(participant, { ...receipt, act, other: home, found: Number(found), ...unproven });
   }
 
   /**
@@ -157,6 +159,8 @@ export class Receipts {
   async compare(consumer: ConsumerAt): Promise<void> {
     const { clock, coordinator } = this.options;
     const { services } = coordinator.engine;
+    // No such consumer exists, and its name is not to be kept.
+    if (Math.max(consumer.topic.length, consumer.consumer.length) > limits.nameLength) return;
     const name = nameOf(consumer);
     for (const [oldest, { untilMs }] of this.agreements) {
       if (untilMs > clock.nowMs()) break;

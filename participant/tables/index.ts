@@ -20,7 +20,7 @@ export { isBehindParked, parkedAhead } from "./consumers.ts";
 export type { RefusedOperation, RowLock } from "./locked-rows.ts";
 export { lockOfKey, refusedMessage, usedKey } from "./operations.ts";
 export { hasInbox, receiptsIn } from "./receipts.ts";
-export { RECEIPT_ROWS, receiptsBefore, UNKNOWN_POSITION } from "./receipt-rows.ts";
+export { RECEIPT_ROWS, receiptsBefore, RESTORED_WITH_DATA, UNKNOWN_POSITION } from "./receipt-rows.ts";
 export {
   columnsOf,
   definitionsOf,

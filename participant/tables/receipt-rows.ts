@@ -6,10 +6,13 @@
 import type { ReceiptsRequest } from "../../runtime/base/values/index.ts";
 import type { KeyOf, TableChange } from "./tables.ts";
 
-export type ReceiptField = "position" | "before" | "needed" | "resume" | "inbox";
+export type ReceiptField = "position" | "before" | "back" | "needed" | "resume" | "inbox";
 
 /** Begins the column `at`. It is no participant's name, since it has a space. */
 const RECEIPTS = "nemcon-receipts ";
+
+/** This row says that the receipts have come from one backup with the data. On a database server, each has the field `back`. */
+export const RESTORED_WITH_DATA = { at: "nemcon-database", lock: "restored" };
 
 /** The receipt of a home that has gone back, and does not know how far. */
 export const UNKNOWN_POSITION = Number.MAX_SAFE_INTEGER;
@@ -26,14 +29,19 @@ export function receiptKey(of: ReceiptsRequest, home: string, lane: number, fiel
 /** The receipts that a home has had before a branch with these changes. */
 export function receiptsBefore(
   changes: readonly TableChange[],
-): { row: KeyOf<"fences">; position: number; hasInbox: boolean }[] {
+): { row: KeyOf<"fences">; position: number; back: KeyOf<"fences">; hasInbox: boolean }[] {
   const rows = changes.filter((each) => each.table === "fences").filter(({ key }) => key.at.startsWith(RECEIPTS));
   return rows.flatMap(({ key: { at, lock }, values }) => {
     const [, lane, field] = JSON.parse(lock) as [string, number, ReceiptField];
     if (field !== "before") return [];
     const lockOf = (other: ReceiptField): string => JSON.stringify(["", lane, other]);
     const hasInbox = rows.some(({ key }) => key.at === at && key.lock === lockOf("inbox"));
-    return { row: { at, lock: lockOf("position") }, position: values?.token ?? 0, hasInbox };
+    return {
+      row: { at, lock: lockOf("position") },
+      back: { at, lock: lockOf("back") },
+      position: values?.token ?? 0,
+      hasInbox,
+    };
   });
 }
 

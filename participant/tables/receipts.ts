@@ -4,7 +4,7 @@
  * home's data. So a home whose receipt is below the sender's note lacks the effects of the messages in between.
  *
  * These come again only if that repeats no effect: each has gone to this home alone, or the home knows repeats by its
- * inbox. Otherwise the consumer stops until an operator rewinds it.
+ * inbox. A journal can also go back without its database, so a home without an inbox has to prove that both have. Otherwise the consumer stops until an operator rewinds it.
  */
 
 import { command } from "../../runtime/base/text/index.ts";
@@ -19,7 +19,7 @@ import {
 } from "../../runtime/base/values/index.ts";
 import { ConsumerWork } from "./consumers.ts";
 import { DONE, rowOf, type LockedRows, type RefusedOperation } from "./locked-rows.ts";
-import { receiptKey, receiptsPlace, UNKNOWN_POSITION, type ReceiptField } from "./receipt-rows.ts";
+import { receiptKey, receiptsPlace, RESTORED_WITH_DATA, UNKNOWN_POSITION, type ReceiptField } from "./receipt-rows.ts";
 import type { KeyOf, StoredTables } from "./tables.ts";
 
 /** What the sender has noted of one lane and one home. Under `RETRIES_LANE`, `position` counts transactions. */
@@ -77,7 +77,10 @@ export class ReceiptWork {
     // A database server goes back without these rows, which are then set back by `before`.
     if (through > 0)
       this.put({ position: this.after(found), before: found, ...(effects === "inbox" && { inbox: 1 }) }, true);
-    return rowOf({ found: BigInt(found) });
+    const { view } = this.rows;
+    const isProven =
+      view.get("fences", RESTORED_WITH_DATA) !== null || view.get("fences", this.keyOf("back"))?.token === found;
+    return rowOf({ found: BigInt(found), proven: BigInt(isProven) });
   }
 
   private note(before: Note | null): OperationResult {
@@ -116,6 +119,12 @@ export class ReceiptWork {
       );
     const target = found >= note.needed ? Math.max(found, note.resume) : found;
     const lacking = `the messages ${target + 1} to ${note.position}${this.laneText()}`;
+    if (note.inbox === 0 && this.operation.effects === "unproven")
+      return this.stop(
+        `the receipts of ${lacking}`,
+        "Its data may still have their effects.",
+        Math.max(first, target + 1),
+      );
     if (first > target + 1) {
       const gone = `Those from ${target + 1} to ${Math.min(first - 1, note.position)} are no longer kept (messages.keepMs).`;
       return this.stop(lacking, gone, first);

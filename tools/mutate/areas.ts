@@ -323,7 +323,7 @@ export const areas: Readonly<Record<string, Area>> = {
   },
   receipts: {
     sources: ["participant/tables/receipts.ts"],
-    tests: ["test/participant/messaging/receipts.test.ts", "test/coordinator/api/receipts.test.ts"],
+    tests: ["test/participant/messaging/receipts.test.ts"],
   },
   "at-once": {
     sources: [

@@ -81,7 +81,8 @@ export class JournalTables {
       WHERE (at, lock) IN (SELECT at, lock FROM ${RECEIPT_ROWS} WHERE home = '' AND field = 'position')`;
     this.journal.transact(() => {
       if (receipts === null) database.exec(all);
-      for (const { row, position } of receipts ?? []) put.run(row.at, row.lock, position);
+      for (const { row, back, position } of receipts ?? [])
+        for (const { at, lock } of [row, back]) put.run(at, lock, position);
       put.run(ACCEPTED.at, ACCEPTED.lock, refusedAt);
       return { entries: [], force: true };
     });

@@ -16,6 +16,8 @@ import {
 
 export interface EarlierReceipt {
   readonly row: KeyOf<"fences">;
+  /** Proves that the data has gone back to this position. */
+  readonly back: KeyOf<"fences">;
   readonly position: number;
 }
 
@@ -26,14 +28,14 @@ export function receiptsOfCopy(options: Omit<LostCommitsOptions, "log">, copy: D
   const has = (id: TransactionId): boolean => copy.marks.has(id) || copy.prepared.has(id);
   for (const { transaction, redo } of votesAfter(options.journal.rows(), copy.sequence ?? 0)) {
     const parts = preparedIdsOf(transaction, redo);
-    for (const { row, position, hasInbox } of receiptsBefore(unpackBranch(transaction, redo).branch.changes)) {
+    for (const { row, back, position, hasInbox } of receiptsBefore(unpackBranch(transaction, redo).branch.changes)) {
       const name = row.at + row.lock;
       // The application's own commits leave no mark, and its inbox knows which of them the copy has.
       const isLost = hasInbox || !parts.every(has);
       // A second delivery would repeat the parts that the copy has.
       const isMixed = parts.some(has) && (isLost || earlier.has(name));
-      if (isMixed) earlier.set(name, { row, position: UNKNOWN_POSITION });
-      else if (isLost && !earlier.has(name)) earlier.set(name, { row, position });
+      if (isMixed) earlier.set(name, { row, back, position: UNKNOWN_POSITION });
+      else if (isLost && !earlier.has(name)) earlier.set(name, { row, back, position });
     }
   }
   return [...earlier.values()];

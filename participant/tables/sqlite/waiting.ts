@@ -2,7 +2,7 @@
 
 import type Database from "better-sqlite3";
 import { MESSAGE_ID, RETRIES_LANE } from "../../../runtime/base/values/index.ts";
-import { RECEIPT_ROWS, UNKNOWN_POSITION } from "../index.ts";
+import { RECEIPT_ROWS, RESTORED_WITH_DATA, UNKNOWN_POSITION } from "../index.ts";
 
 /** park: those that might take effect twice wait until an operator retries them. deliver: consumers get them all. */
 export type WaitingChoice = "park" | "deliver";
@@ -109,8 +109,18 @@ export function settleWaiting(database: Database.Database, choice: WaitingChoice
     if (isParked) for (const sql of PARK) database.prepare(`${CONSUMERS} ${sql}`).run({ ...copy, topic, consumer });
 }
 
+/** Inside the transaction of the restore. @param isWhole whether the copy has had its data and its receipts */
+export function proveReceipts(database: Database.Database, isWhole: boolean): void {
+  const { at, lock } = RESTORED_WITH_DATA;
+  database.exec(
+    `DELETE FROM main.nemcon_fences WHERE (at, lock) IN (SELECT at, lock FROM ${RECEIPT_ROWS} WHERE field = 'back')`,
+  );
+  if (isWhole)
+    database.prepare("INSERT OR REPLACE INTO main.nemcon_fences (at, lock, token) VALUES (?, ?, 1)").run(at, lock);
+}
+
 /** Early releases have none of these tables, and a schema tool may have dropped some. */
-function hasMessages(database: Database.Database): boolean {
+export function hasMessages(database: Database.Database): boolean {
   const names = ["messages", "consumers", "cursors", "parked", "delayed", "fences", "topics"].map(
     (name) => `'nemcon_${name}'`,
   );

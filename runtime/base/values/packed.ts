@@ -124,7 +124,7 @@ const operations = {
 const ticketActs = numbered<TicketOperation["act"]>({ give: 1, release: 2, fail: 3, await: 4 });
 
 const receiptActs = numbered<ReceiptOperation["act"]>({ keep: 1, note: 2, settle: 3 });
-const receiptEffects = numbered<ReceiptOperation["effects"]>({ alone: 1, shared: 2, inbox: 3 });
+const receiptEffects = numbered<ReceiptOperation["effects"]>({ alone: 1, shared: 2, inbox: 3, unproven: 4 });
 
 const fates = { again: 1, done: 2, failed: 3 } as const;
 

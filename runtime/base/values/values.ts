@@ -113,8 +113,11 @@ export interface ReceiptOperation extends Pick<TakeOperation, "topic" | "consume
   readonly other: string;
   /** What `keep` has returned. */
   readonly found: number;
-  /** alone: the batch has worked only at this home. shared: also elsewhere. inbox: the home knows repeats. */
-  readonly effects: "alone" | "shared" | "inbox";
+  /**
+   * alone: the batch has worked only at this home. shared: also elsewhere. inbox: the home knows repeats. For
+   * `settle`, unproven: the home may have lost its receipts without its data.
+   */
+  readonly effects: "alone" | "shared" | "inbox" | "unproven";
 }
 
 /** In place of a lane's number, in the receipts of messages that were parked. */

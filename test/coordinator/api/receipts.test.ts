@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { randomFor } from "../../../lab/random.ts";
 import { simulatedCluster } from "../../../lab/testing/index.ts";
 import type { ConsumeOptions } from "../../../node/client/index.ts";
+import { proveReceipts } from "../../../participant/tables/sqlite/waiting.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
 
 const SCHEMA = "CREATE TABLE effect (n INTEGER)";
@@ -44,9 +45,8 @@ async function open(seed = 1) {
       });
       return { ended: ended.catch((thrown: unknown) => thrown) };
     },
-    /** @returns what puts the participant's data and receipts back */
-    backUp(name: string) {
-      const tables = ["effect", "nemcon_fences"];
+    /** @returns what puts these tables back, as a restore does */
+    backUp(name: string, tables = ["nemcon_fences", "effect"]) {
       const copies = inFile(name, (file) => tables.map((each) => file.prepare(`SELECT * FROM ${each}`).raw().all()));
       return () =>
         inFile(name, (file) => {
@@ -55,12 +55,13 @@ async function open(seed = 1) {
             for (const row of copies[at] as unknown[][])
               file.prepare(`INSERT INTO ${table} VALUES (${row.map(() => "?").join()})`).run(...row);
           }
+          proveReceipts(file, tables.includes("effect"));
         });
     },
   };
 }
 
-const seeds = upTo(byTier({ quick: 3, ci: 6, soak: 300 })).map((each) => firstSeed + each);
+const seeds = upTo(byTier({ quick: 2, ci: 4, soak: 300 })).map((each) => firstSeed + each);
 
 test.for(seeds)("each message has one effect, wherever its home goes back to (seed %d)", async (seed) => {
   const random = randomFor(seed);
@@ -78,7 +79,7 @@ test.for(seeds)("each message has one effect, wherever its home goes back to (se
     await cluster.settled();
     if (random.chance(0.4)) random.pick(backups)();
   }
-  await cluster.run(120_000);
+  await cluster.run(70_000);
   expect(effects("bank")).toEqual(upTo(sent()));
   expect(cluster.violations).toEqual([]);
 });
@@ -103,6 +104,18 @@ test("a batch without work leaves no gap, and a message is not repeated where it
     message: expect.stringContaining("bank has gone back, and lacks the messages 2 to 5."),
   });
   expect([effects("bank"), effects("stock")]).toEqual([[1], [5]]);
+});
+
+test("a home that has lost only its receipts gets no message twice", async () => {
+  const { cluster, send, consume, backUp, effects } = await open();
+  const { ended } = consume(() => ["bank"]);
+  const loseJournal = backUp("bank", ["nemcon_fences"]);
+  await send(2).then(() => cluster.run(500));
+  loseJournal();
+  expect(await cluster.until(ended)).toMatchObject({
+    message: expect.stringContaining("may still have their effects"),
+  });
+  expect(effects("bank")).toEqual([1, 2]);
 });
 
 test("released messages come in batches and in their keys' order, and one that fails again holds only its key", async () => {

@@ -1,8 +1,13 @@
 /** What a sender does when a home's receipt differs from its note. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { UNKNOWN_POSITION } from "../../../participant/tables/index.ts";
-import { ALL_LANES, RETRIES_LANE, type ReceiptOperation } from "../../../runtime/base/values/index.ts";
+import { hasInbox, UNKNOWN_POSITION } from "../../../participant/tables/index.ts";
+import {
+  ALL_LANES,
+  RETRIES_LANE,
+  type OperationResult,
+  type ReceiptOperation,
+} from "../../../runtime/base/values/index.ts";
 import { Shop } from "../shop.ts";
 
 const place = { topic: "t", consumer: "c" };
@@ -46,8 +51,8 @@ function after(story: string, options: ConstructorParameters<typeof Shop>[0] = {
     if (isBatch) found = through;
   }
   /** @returns the cursor, or why the consumer stops */
-  const settle = (home: number, number = 0) => {
-    const { id, answer } = shop.prepare([{ ...receipt, act: "settle", lane: number, found: home }]);
+  const settle = (home: number, number = 0, effects: ReceiptOperation["effects"] = "alone") => {
+    const { id, answer } = shop.prepare([{ ...receipt, act: "settle", lane: number, found: home, effects }]);
     if ("detail" in answer) return answer.detail;
     if ("vote" in answer && answer.vote === "yes") shop.commit(id);
     return cursor();
@@ -82,6 +87,47 @@ test.each<[string, number, unknown]>([
   ["inbox 3", UNKNOWN_POSITION, stops("an unknown number of messages")],
 ])("after %s, a home at %d gives %j", (story, home, expected) => {
   expect(after(story).settle(home)).toEqual(expected);
+});
+
+test("only a home with an inbox goes back without a proof that its data has", () => {
+  const settled = ["alone", "inbox"].map((each) => after(`${each} 3, ${each} 6`).settle(3, 0, "unproven"));
+  expect(settled).toEqual([
+    stops("may still have their effects. Run nemcon messages t --at shop --as c --rewind with 4 "),
+    3,
+  ]);
+});
+
+test("a home returns its last receipt, counts retries, and has a proof once it is restored", () => {
+  const { shop, receipt } = after("skip 1");
+  const keep = (through: number, lane = 0) => {
+    const [result] = shop.run([{ ...receipt, act: "keep", lane, through, found: 0 }]) as readonly OperationResult[];
+    return result!.rows[0]!.map(Number);
+  };
+  expect([keep(3), keep(0), keep(6), keep(9, RETRIES_LANE), keep(4, RETRIES_LANE)].map(([found]) => found)).toEqual([
+    0, 3, 3, 0, 1,
+  ]);
+  const listed = shop.messaging.receipts({ ...place, sender: "bank" }).map(({ lane, position }) => [lane, position]);
+  expect([keep(0), listed]).toEqual([
+    [6, 0],
+    [
+      [0, 6],
+      [RETRIES_LANE, 2],
+    ],
+  ]);
+  shop.restore();
+  expect(keep(0)).toEqual([6, 1]);
+});
+
+test.for([
+  ["inbox 3", true],
+  ["inbox 3, alone 6", false],
+  ["inbox 3, rewind 3", false],
+] as const)("after %s, it is %s that the consumer has an inbox", ([story, expected]) => {
+  const fencesAt = (at: string) =>
+    after(story)
+      .shop.rows("SELECT at, lock, token FROM nemcon_fences")
+      .flatMap(([of, lock, token]) => (of === at ? { lock: String(lock), token: Number(token) } : []));
+  expect(hasInbox({ fencesAt }, place)).toBe(expected);
 });
 
 test("a home goes back further at a second restore", () => {

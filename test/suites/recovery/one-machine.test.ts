@@ -377,7 +377,7 @@ describe("under serve", () => {
     });
     putBack("orders");
     const preview = await expectToRun(["operator", "restore", fileOf("orders"), "--at", "", "--dry-run"]);
-    expect(preview).toMatch(/1 message of t waited for the consumer old.*It gets them again/);
+    expect(preview).toMatch(/1 message of t waited for the consumer old.*They will be parked/);
     expect((await nemcon([...serve, "--restore", "--reason", "a test"])).stderr).toMatch(
       /restores orders .*are parked/,
     );
