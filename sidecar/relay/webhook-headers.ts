@@ -19,10 +19,12 @@ export class WebhookHeaders {
     [CONTEXT_HEADER]: NO_TRANSACTION,
   });
   private readonly keys: readonly Buffer[];
+  private readonly secrets: string[];
 
   /** @throws NemconError USAGE */
   constructor(url: URL, { password = unescape(url.password), token, headers = [], secrets = [] }: Access) {
     const user = unescape(url.username);
+    this.secrets = [user, password, ...secrets];
     if (user + password !== "")
       this.add("Authorization", `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`);
     if (token !== undefined) this.add("Authorization", `Bearer ${token.trim()}`);
@@ -45,6 +47,11 @@ export class WebhookHeaders {
     return headers;
   }
 
+  /** @param sent from `of` */
+  secretsOf(sent: Headers): string[] {
+    return [...this.secrets, ...(sent.get("webhook-signature") ?? "").split(/ ?v1,/)];
+  }
+
   /** Checks the value itself, since the error of `Headers` would show it. */
   private add(name: string, value: string): void {
     if (RESERVED.test(name)) throw new NemconError("USAGE", `The relay sets the header ${name} itself.`);
@@ -53,6 +60,12 @@ export class WebhookHeaders {
     if (!/^[\t -~]*$/.test(value))
       throw new NemconError("USAGE", `The value for the header ${name} has a line end, or is not ASCII.`);
     this.constant.set(name, value);
+    // A receiver may repeat a credential without its scheme, or one cookie of several.
+    this.secrets.push(
+      value,
+      value.replace(/^\S+ +/, ""),
+      ...value.split(/; */).map((pair) => pair.replace(/^[^=]*=(?=[^=])/, "")),
+    );
   }
 }
 

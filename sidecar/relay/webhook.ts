@@ -16,6 +16,7 @@ import {
   type TargetOptions,
 } from "./target.ts";
 import { WebhookHeaders } from "./webhook-headers.ts";
+import { secretsIn, startOfBody } from "./webhook-refusal.ts";
 
 /** How long a receiver may take for one event, in milliseconds. */
 const ANSWER_MS = 30_000;
@@ -71,18 +72,24 @@ export class Webhook implements Target {
     const leftMs = Math.ceil(this.pause.untilMs - performance.now());
     if (leftMs > 0) return { kind: "unavailable", why: this.pause.why, retryAfterMs: leftMs, isRateLimit: true };
     const body = cloudEvent(this.source, message);
+    const headers = this.headers.of(`msg_${uniqueId(this.source, message)}`, body);
     try {
       const response = await fetch(this.url, {
         method: "POST",
         // A client that follows a redirection may send a GET without the event.
         redirect: "manual",
-        headers: this.headers.of(`msg_${uniqueId(this.source, message)}`, body),
+        headers,
         body,
         signal: AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]),
       });
+      const answer = this.answerOf(response, message);
+      if (answer.kind === "refused") {
+        const said = await startOfBody(response, secretsIn(this.url, this.headers.secretsOf(headers)));
+        return said === "" ? answer : { ...answer, why: `${answer.why}: ${said}` };
+      }
       // The status is the answer, whatever becomes of the body.
       await response.body?.cancel().catch(() => undefined);
-      return this.answerOf(response, message);
+      return answer;
     } catch (thrown) {
       const cause = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
       const what = cause instanceof Error ? cause.message : String(cause);
@@ -101,7 +108,7 @@ export class Webhook implements Target {
   private answerOf({ ok, status, headers }: Response, { position }: ReceivedMessage): Answer {
     if (ok) return { kind: "accepted" };
     const address = withoutTokens(this.address);
-    // The receiver's own words may repeat a secret.
+    // The receiver's own status text may repeat a secret.
     const answered = `answered ${status} ${STATUS_CODES[status] ?? ""}`.trim();
     const kind = statuses[status] ?? "unavailable";
     if (kind === "final") return { kind, why: `${address} ${answered}: it wants no more events` };

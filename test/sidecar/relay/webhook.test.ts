@@ -12,7 +12,7 @@ import { LONG_NUMBERS, messageAt, onlyLane, signal, source } from "./messages.ts
 
 let server: Server;
 let host: string;
-let answer: { status: number; headers?: Record<string, string> };
+let answer: { status: number; headers?: Record<string, string>; body?: (request: string) => string; hangs?: true };
 let got: { url: string; headers: Record<string, string>; body: string }[];
 
 beforeEach(async () => {
@@ -21,7 +21,9 @@ beforeEach(async () => {
   server = createServer((request, response) => {
     void text(request).then((body) => {
       got.push({ url: request.url ?? "", headers: request.headers as Record<string, string>, body });
-      return response.writeHead(answer.status, answer.headers).end();
+      const said = answer.body?.(JSON.stringify([request.url, request.headers])) ?? "";
+      response.writeHead(answer.status, answer.headers);
+      return answer.hangs ? response.write(said) : response.end(said);
     });
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
@@ -48,6 +50,37 @@ test.each([
     expect(told, String(status)).toMatchObject({ kind });
     expect(JSON.stringify(told)).not.toContain("hush");
   }
+});
+
+test.each([
+  ["is one line of text", '{"error":\n\t"no \u001b\u202eGröße"}\n', ': {"error": "no Größe"}'],
+  ["is cut", "x".repeat(100_000), `: ${"x".repeat(300)}…`],
+  ["is left out if it is empty", "", ""],
+  ["is left out if it is binary", "PK\0\0", ""],
+])("a refusal's body %s", async (_rule, body, shown) => {
+  answer = { status: 422, body: () => body };
+  const why = `http://${host}/in refused the message at 7: it answered 422 Unprocessable Entity${shown}`;
+  expect(await deliver()).toEqual({ kind: "refused", why });
+});
+
+test.each<[string, Access, string]>([
+  ["hush1:hush%2F2@", {}, "hush1 hush/2 hush%2F2 hush\\/2"],
+  ["", { token: "hush3", headers: [["Cookie", "a=hush4; b=hush5"]] }, "hush3 HUSH4 hush5"],
+  ["", { secrets: [`whsec_${"A".repeat(44)}`] }, ""],
+])("a refusal's body shows no secret of %j and %j", async (account, access, decoded) => {
+  const secretsOf = (request: string) =>
+    request.match(/(?<="(authorization|cookie|webhook-signature)":")[^"]+|\/in[^"]+/g);
+  answer = { status: 422, body: (request) => `no: ${secretsOf(request)?.join(" ")} ${decoded} hush 6` };
+  const told = await deliver(access, `http://${account}${host}/in/hush0hush0hush0hush0?code=hush+6`);
+  expect(told).toMatchObject({ why: expect.stringMatching(/Entity: no: \/in\/…\?code=…( |…|v1,)+$/) });
+});
+
+test("a body that stops within a secret is still a refusal, without that part", async () => {
+  answer = { status: 422, body: () => "bad token hush-", hangs: true };
+  expect(await deliver({ token: "hush-hush" }, `http://${host}/in`)).toMatchObject({
+    kind: "refused",
+    why: expect.stringMatching(/: bad token …$/),
+  });
 });
 
 test("a token in the path is sent, and not shown", async () => {
