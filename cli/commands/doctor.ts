@@ -39,6 +39,7 @@ function print(checks: readonly Check[], output: Output): void {
   const width = Math.max(...checks.map(({ name }) => name.length));
   for (const { name, verdict, detail } of checks)
     output.answer(`${output.style(styles[verdict], verdict.padEnd(7))}  ${name.padEnd(width)}  ${detail}`);
+  for (const line of new Set(checks.flatMap(({ conclusion }) => conclusion ?? []))) output.answer(line);
 }
 
 async function examine(options: Options, shell: Shell): Promise<void> {

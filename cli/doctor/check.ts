@@ -8,6 +8,8 @@ export interface Check {
   readonly detail: string;
   /** The exit code that this result asks for: `done` unless the check failed. */
   readonly exit: ExitCode;
+  /** What it means for the user, as a line after all checks. */
+  readonly conclusion?: string;
 }
 
 export function ok(name: string, detail: string): Check {

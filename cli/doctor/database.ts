@@ -5,6 +5,8 @@ import { loadConfig, type Configs, type ParticipantConfig, type Role } from "../
 import { isUrl, withoutPassword } from "../../runtime/base/values/index.ts";
 import { failed, failedBy, ok, warning, type Check } from "./check.ts";
 
+const NO_SERVICE_JOINS = "No service can join a transaction while PostgreSQL has max_prepared_transactions = 0.";
+
 /** That of a participant of which nothing is said but its database and these keys. @throws NemconError CONFIG_INVALID */
 export function configFor(database: string, keys: Readonly<Record<string, string>> = {}): ParticipantConfig {
   const flags = { node: "participant", database, coordinators: "127.0.0.1:7410", ...keys };
@@ -25,17 +27,20 @@ export async function checkParticipant(config: ParticipantConfig, isAlone = true
   checks.push(...(await checkOutbox(config)));
   if (!isUrl(config.database)) return checks;
   try {
-    const { findings, unreachable } = await examineDatabase(config);
+    const { findings, unreachable, cannotPrepare } = await examineDatabase(config);
     return [
       ...checks,
       unreachable === null
         ? ok("database", `${withoutPassword(config.database)} answers`)
         : failed("database", unreachable),
-      ...findings.map(({ name, verdict, detail }) =>
-        verdict === "failed"
+      ...findings.map(({ name, verdict, detail }) => {
+        // A participant starts on such a server, but most uses of it then fail.
+        if (name === "prepared transactions" && cannotPrepare !== null)
+          return { ...failed(name, detail, exit.configuration), conclusion: NO_SERVICE_JOINS };
+        return verdict === "failed"
           ? failed(name, detail, exit.configuration)
-          : (verdict === "ok" ? ok : warning)(name, detail),
-      ),
+          : (verdict === "ok" ? ok : warning)(name, detail);
+      }),
       ...(isAlone && unreachable === null ? await checkConnections([config]) : []).filter(
         ({ verdict }) => verdict !== "ok",
       ),

@@ -171,6 +171,18 @@ describe.skipIf(isMissing("postgres"))("PostgreSQL", () => {
       expect(await through(address, where), address).toEqual([[server.port, "tenant"]]);
   });
 
+  test("doctor fails on a server that can't prepare, and its last line says that no service can join", async () => {
+    const url = stock.urlOf("postgres");
+    for (const words of [
+      ["--database", url],
+      [`a=${url}`, `b=${server.urlOf("postgres")}`],
+    ])
+      expect(await nemcon(["doctor", ...words])).toMatchObject({
+        code: 78,
+        stdout: expect.stringMatching(/\nNo service can join .* max_prepared_transactions = 0\.\n$/),
+      });
+  });
+
   test("doctor and dev name what is missing, and the statements that they give mend it", async () => {
     await server.create("locked", "SELECT 1");
     const url = server.urlOf("locked", "plain:x");
