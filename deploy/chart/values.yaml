@@ -37,6 +37,8 @@ certificates:
 # With 3 or 5 names that begin with acceptor-, transactions run under Paxos Commit. Keep their order, and never use a name again.
 acceptors:
   names: []
+  # Only for `helm template`, as under Argo CD: the names that run before this change.
+  running: []
   # Each acceptor's persistent volume. The default class is the cluster's.
   storage: 1Gi
   storageClass: ""

@@ -1,6 +1,12 @@
-{{- /* Without a majority of its acceptors, a transaction in flight would keep its locks. */}}
+{{- /* `helm template` sees no cluster, so there the values have to say which acceptors run. */}}
+{{- $running := .Values.acceptors.running }}
+{{- $areReady := true }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "nemcon.acceptorSet" .) }}
-{{- $running := (first .spec.template.spec.containers).args }}
+{{- $running = (first .spec.template.spec.containers).args }}
+{{- $areReady = ge (int (dig "status" "readyReplicas" 0 .)) (len $running) }}
+{{- end }}
+{{- /* Without a majority of its acceptors, a transaction in flight would keep its locks. */}}
+{{- if $running }}
 {{- $kept := 0 }}
 {{- range $index, $name := $.Values.acceptors.names }}
 {{- if and (lt $index (len $running)) (eq $name (index $running $index)) }}{{ $kept = add1 $kept }}{{ end }}
@@ -21,6 +27,8 @@ spec:
   replicas: {{ len .Values.acceptors.names }}
   serviceName: {{ $name }}
   podManagementPolicy: Parallel
+  # A rolling update begins with the last pod, also while another one is lost, and would then take the majority away.
+  updateStrategy: { type: {{ ternary "RollingUpdate" "OnDelete" (and $areReady (eq (toJson $running) (toJson .Values.acceptors.names))) }} }
   selector: { matchLabels: {{ $selector }} }
   template:
     metadata: { labels: {{ $selector }} }

@@ -66,6 +66,16 @@ describe.skipIf(programs === null && !inCi)("the chart", () => {
   });
 
   test.for([
+    ["roll while their names stay", ",acceptors.running={acceptor-a,acceptor-b,acceptor-c}", "RollingUpdate"],
+    ["go on while one is replaced", ",acceptors.running={acceptor-lost,acceptor-b,acceptor-c}", "OnDelete"],
+    ["go on if it is not known which run", "", "OnDelete"],
+  ])("lets the acceptors %s", ([, running, type]) => {
+    expect(render(`${ACCEPTORS}${running}`)("StatefulSet")[0].spec.updateStrategy).toEqual({ type });
+  });
+
+  test.for([
+    [`${NEEDED},${ACCEPTORS},acceptors.running={acceptor-x,acceptor-y,acceptor-c}`, /Keep most of the acceptors/],
+    [`${NEEDED},acceptors.running={acceptor-a,acceptor-b,acceptor-c}`, /Keep most of the acceptors/],
     ["replicas=2", /image/],
     [`${NEEDED},replica=3`, /replica/],
     [`${NEEDED},databases.My_Shop=a`, /My_Shop/],
