@@ -11,28 +11,39 @@ export interface ListedBranch {
   readonly locks: readonly string[];
 }
 
+type Stub = InstanceType<typeof ParticipantStub>;
+
 const ANSWER_MS = 5_000;
 const PAUSE_MS = 25;
 
 export class DevBranches {
-  private readonly stubs: readonly { readonly name: string; readonly stub: InstanceType<typeof ParticipantStub> }[];
+  private readonly participants: readonly Member[];
+  private readonly stubs = new Map<string, Stub>();
 
   constructor(participants: readonly Member[]) {
-    this.stubs = participants.map(({ name, address }) => ({
-      name,
-      stub: new ParticipantStub(address),
-    }));
+    this.participants = participants;
   }
 
   async open(): Promise<ListedBranch[]> {
-    const lists = await Promise.all(this.stubs.map(({ name, stub }) => listed(name, stub)));
-    return lists.flat();
+    return (await Promise.all(this.participants.map((each) => this.ask(each)))).flat();
   }
 
   /** The open branches of one participant, whether or not the others answer. */
   async openAt(participant: string): Promise<ListedBranch[]> {
-    const own = this.stubs.filter(({ name }) => name === participant);
-    return (await Promise.all(own.map(({ name, stub }) => listed(name, stub)))).flat();
+    const own = this.participants.find(({ name }) => name === participant);
+    return own === undefined ? [] : this.ask(own);
+  }
+
+  /** A channel that has failed refuses calls until its next attempt, for up to two minutes. A new one connects at once. */
+  private async ask({ name, address }: Member): Promise<ListedBranch[]> {
+    const stub = this.stubs.getOrInsertComputed(name, () => new ParticipantStub(address));
+    try {
+      return await listed(name, stub);
+    } catch (thrown) {
+      if (this.stubs.get(name) === stub) this.stubs.delete(name);
+      stub.close();
+      throw thrown;
+    }
   }
 
   /** Asks again and again until `over` holds for the open branches. Returns false if it doesn't within `boundMs`. */
@@ -46,11 +57,11 @@ export class DevBranches {
   }
 
   close(): void {
-    for (const { stub } of this.stubs) stub.close();
+    for (const stub of this.stubs.values()) stub.close();
   }
 }
 
-function listed(participant: string, stub: InstanceType<typeof ParticipantStub>): Promise<ListedBranch[]> {
+function listed(participant: string, stub: Stub): Promise<ListedBranch[]> {
   return new Promise((resolve, reject) => {
     stub.ListBranches(
       {},

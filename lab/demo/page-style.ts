@@ -3,7 +3,7 @@
 export const clusterStyle = `
 main{max-width:1320px}
 button{font:inherit;color:inherit;background:var(--paper);border:1px solid var(--faint);border-radius:8px;padding:7px 14px;cursor:pointer}
-button:hover:enabled{border-color:var(--focus)}button:disabled{color:var(--soft);cursor:default;opacity:.6}
+button:hover:enabled{border-color:var(--focus)}button:disabled,button[aria-disabled=true]{color:var(--soft);cursor:default;opacity:.6}
 button.main{background:var(--focus);border-color:var(--focus);color:var(--paper);font-weight:600}
 .controls,.actions{display:flex;flex-wrap:wrap;gap:10px;align-items:center;margin:16px 0 0}
 .actions{margin:12px 0 0}

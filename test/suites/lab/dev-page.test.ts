@@ -96,7 +96,9 @@ test("each button does what it says", async ({ skip }) => {
   await press("Pause");
   await server("bank-c").getByText("paused").waitFor();
   expect(readFileSync(`/proc/${pid}/stat`, "utf8")).toContain(") T ");
-  await press("Go on");
+  // The focus has stayed in its place, and a second Enter kills nothing.
+  expect(await page.locator(":focus").textContent()).toBe("Go on");
+  await page.keyboard.press("Enter");
   await server("bank-c").getByText("running").waitFor();
   expect(readFileSync(`/proc/${pid}/stat`, "utf8")).not.toContain(") T ");
 
@@ -119,6 +121,7 @@ test("each button does what it says", async ({ skip }) => {
   await press("Start");
   await server("bank-c").getByText("running").waitFor();
   expect(await server("bank-c").textContent()).toBe("bank-crunning");
+  expect(await page.locator(":focus").textContent()).toBe("Pause");
 });
 
 test("a transaction commits under three protocols, and `nemcon tx show` agrees", async ({ skip }) => {
@@ -239,11 +242,30 @@ test("a participant that is killed before its vote shows its rows as free", asyn
   await eventually("the slow motion ends", async () => (await view()).delayMs === 0);
 });
 
+/** On a phone, where a run scrolls to the protocols below the servers. */
+async function expectRefusalInSight(): Promise<void> {
+  const phone = await browser!.newPage({ viewport: { width: 375, height: 600 } });
+  await phone.goto(url);
+  // A smooth scroll could still be under way when the test looks.
+  await phone.evaluate(`{
+    const { scrollIntoView } = Element.prototype;
+    Element.prototype.scrollIntoView = function (how) { scrollIntoView.call(this, { ...how, behavior: "instant" }); };
+  }`);
+  await phone.getByRole("button", { name: "Run it", exact: true }).click();
+  const refusal = phone.getByRole("status").getByText("No coordinator runs");
+  const { y = -1, height = 0 } = (await refusal.boundingBox()) ?? {};
+  expect([y >= 0, y + height <= 600]).toEqual([true, true]);
+  await phone.close();
+}
+
 test("a manual commit without coordinators is told as such, and so is the decision that follows", async ({ skip }) => {
   skip(whyNoBrowser !== null, whyNoBrowser ?? "");
   await post(`${url}/servers/coordinator-2`, { action: "stop" });
   await press("Run it, and kill the coordinator after the votes");
   await card("paxos-commit").getByText("no coordinator is there to read them").waitFor();
+  // The test before has had bank-b down.
+  expect(await card("2pc").getByText("locked: the row").count()).toBe(2);
+  await expectRefusalInSight();
   const id = (await card("2pc").locator("code").textContent()) ?? "";
   const commitAt = (index: number) => {
     const { name = "", address = "" } = ready.participants[index] ?? {};

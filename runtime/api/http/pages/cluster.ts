@@ -28,10 +28,9 @@ const actions: Readonly<Record<ServerAction, { readonly label: string; readonly 
   heal: { label: "Connect", hint: "end the network partition" },
 };
 
+/** Kill has a place of its own, so that it never takes over the focus from another action. */
 function actionsOf({ state, isCut }: ServerView): ServerAction[] {
-  const link: ServerAction = isCut ? "heal" : "cut";
-  if (state === "stopped") return ["start", link];
-  return state === "paused" ? ["resume", "stop", link] : ["stop", "pause", link];
+  return ["stop", state === "stopped" ? "start" : state === "paused" ? "resume" : "pause", isCut ? "heal" : "cut"];
 }
 
 /** @returns why it was refused; null: it was not */
@@ -74,17 +73,21 @@ function Page(): ComponentChild {
   }, []);
   if (view === null) return h("p", { class: "soft" }, isGone ? "nemcon dev does not answer." : "Loading …");
 
-  const post = async (path: string, body?: object): Promise<void> => {
-    setRefused(await send(path, body));
+  /** @returns whether it was done */
+  const post = async (path: string, body?: object): Promise<boolean> => {
+    const why = await send(path, body);
+    setRefused(why);
+    if (why !== null) document.querySelector("[role=status]")?.scrollIntoView({ block: "center" });
+    return why === null;
   };
   const run = (stopCoordinator: boolean) => async () => {
     // The button stays enabled meanwhile, since a disabled one loses the focus. Others act at once.
     if (isBusy) return;
     setBusy(true);
-    await post("/transfers", { slow: isSlow, stopCoordinator } satisfies TransferRequest);
+    const hasBegun = await post("/transfers", { slow: isSlow, stopCoordinator } satisfies TransferRequest);
     setBusy(false);
     // On a phone the protocols are below the servers.
-    document.querySelector(".protocols")?.scrollIntoView({ block: "nearest", behavior: "smooth" });
+    if (hasBegun) document.querySelector(".protocols")?.scrollIntoView({ block: "nearest", behavior: "smooth" });
   };
   const broken = view.servers.some(({ state, isCut }) => state !== "running" || isCut);
   const isOff = view.refusal !== null;
@@ -189,13 +192,15 @@ function Actions({ server, isOff, act }: ActionsProps): ComponentChild {
     { class: "actions", role: "group", "aria-label": `What to do with ${name}` },
     h("strong", {}, name),
     // Without a key for each action, so that the focus stays at its place when another one takes it.
-    actionsOf(server).map((action) =>
-      h(
+    actionsOf(server).map((action) => {
+      const isDone = action === "stop" && server.state === "stopped";
+      const onClick = () => isDone || act(name, action);
+      return h(
         "button",
-        { disabled: isOff, title: actions[action].hint, onClick: () => act(name, action) },
+        { disabled: isOff, "aria-disabled": isDone, title: actions[action].hint, onClick },
         actions[action].label,
-      ),
-    ),
+      );
+    }),
     h("a", { href: `http://${address}/`, target: "_blank", rel: "noreferrer" }, "its dashboard"),
   );
 }
