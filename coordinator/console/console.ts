@@ -23,6 +23,7 @@ import { actsOf, nextStepsOf } from "./advice.ts";
 import { unansweredBy, type ClusterNodes, type Described, type Survey, type Unanswered } from "./nodes.ts";
 import { overviewOf } from "./overview.ts";
 import { resolveAll, resolveAllOffers } from "./resolve-all.ts";
+import { search } from "./search.ts";
 import { atCoordinator, branchOf, diagramIn, pageOfAll, summaryOf, type Sighting } from "./transactions.ts";
 
 export interface ClusterConsoleOptions {
@@ -43,7 +44,7 @@ const DECISIONS = { commit: "DECISION_COMMIT", abort: "DECISION_ABORT" } as cons
 const PARKED_ON_PAGE = 50;
 const PARKED_RISKS = {
   retry:
-    "A worker gets the message once more, after later messages with the same key. If it fails again, it is parked again.",
+    "A worker gets the message once more. Later messages with the same key wait for it, and then follow in order. If it fails again, it is parked again, and they go on waiting.",
   drop: "The consumer never handles the message, and its copy is deleted. That can't be undone.",
 } as const;
 
@@ -71,8 +72,9 @@ export class ClusterConsole implements ConsoleService {
         "INVALID_REQUEST",
         `"${page}" is not a page token: pass \`next\` of the previous page, or nothing for the first page.`,
       );
-    const { sightings, unanswered } = await this.search(caller, { ...filters, before });
-    return { ...pageOfAll(sightings, before), unanswered: unanswered.filter(({ role }) => role !== "acceptor") };
+    const { sightings, unanswered } = await search({ ...filters, before }, (request) => this.find(caller, request));
+    const listed = pageOfAll(sightings, before, filters.key !== "");
+    return { ...listed, unanswered: unanswered.filter(({ role }) => role !== "acceptor") };
   }
 
   async transaction(caller: Caller, transaction: string): Promise<TransactionView> {
@@ -104,16 +106,6 @@ export class ClusterConsole implements ConsoleService {
       diagram: diagramIn(transaction, events),
       unanswered,
     };
-  }
-
-  /** A pasted key may have spaces or a header's quotes around it. The participants read all their keys only for a miss. */
-  private async search(caller: Caller, request: RequestOf<"FindTransactions"> & { key: string }): Promise<Found> {
-    const bare = request.key.trim().replace(/^"(.+)"$/, "$1") || request.key;
-    for (const key of request.key === "" ? [] : new Set([request.key, bare])) {
-      const found = await this.find(caller, { ...request, key });
-      if (found.sightings.length > 0) return found;
-    }
-    return this.find(caller, { ...request, key: bare, readsKeys: bare !== "" });
   }
 
   private async find(caller: Caller, request: RequestOf<"FindTransactions">): Promise<Found> {

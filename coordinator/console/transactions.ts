@@ -50,16 +50,29 @@ export function summaryOf(transaction: string, sightings: readonly Sighting[]): 
   };
 }
 
+export function rowsOf(sightings: readonly Sighting[]): ListedView[] {
+  return Array.from(
+    Map.groupBy(sightings, ({ transaction }) => transaction),
+    ([id, own]) => summaryOf(id, own),
+  );
+}
+
+export function isCommit({ state }: ListedView): boolean {
+  return state === "committed" || state === "committing";
+}
+
 /**
  * Takes the newest of each coordinator's ids in turn, so that the last id of each is an exact place to go on from.
  *
  * @param before those places after the page before
+ * @param commitsFirst for a search: the first page begins with the commits, also those whose turn is on a later page
  */
-export function pageOfAll(sightings: readonly Sighting[], before: readonly string[]): Omit<ListView, "unanswered"> {
-  const rows = Array.from(
-    Map.groupBy(sightings, ({ transaction }) => transaction),
-    ([id, own]) => summaryOf(id, own),
-  );
+export function pageOfAll(
+  sightings: readonly Sighting[],
+  before: readonly string[],
+  commitsFirst = false,
+): Omit<ListView, "unanswered"> {
+  const rows = rowsOf(sightings);
   const sorted = rows.toSorted((a, b) => (a.transaction < b.transaction ? 1 : -1));
   const queues = [...Map.groupBy(sorted, ({ transaction }) => ownerOf(transaction)).values()];
   const timeOfNext = ([row]: readonly ListedView[]): string =>
@@ -73,7 +86,14 @@ export function pageOfAll(sightings: readonly Sighting[], before: readonly strin
     transactions.push(row);
     places.set(ownerOf(row.transaction), row.transaction);
   }
-  return { transactions, next: rows.length > PAGE_SIZE ? [...places.values()].join(",") : "" };
+  const commits =
+    commitsFirst && before.length === 0
+      ? [...new Set([...transactions, ...sorted])].filter(isCommit).slice(0, PAGE_SIZE)
+      : [];
+  return {
+    transactions: [...new Set([...commits, ...transactions])],
+    next: rows.length > PAGE_SIZE ? [...places.values()].join(",") : "",
+  };
 }
 
 export function branchOf(

@@ -26,7 +26,7 @@ label{display:block;font-size:.875rem;color:var(--soft)}label>*{color:var(--ink)
 .badge{border:1px solid;border-radius:999px;padding:0 9px;font-size:.85rem;white-space:nowrap;display:inline-block}
 .badge.good{color:var(--good)}.badge.bad{color:var(--bad)}.badge.unsure{color:var(--unsure)}.badge.quiet{color:var(--soft)}
 .facts{display:flex;flex-wrap:wrap;gap:10px 32px;margin:12px 0 20px}.facts dd{margin:0}.facts .wide{flex-basis:100%}
-.plain{list-style:none;margin:0;padding:0}time{white-space:nowrap}.verbatim{white-space:pre-wrap}
+.plain{list-style:none;margin:0;padding:0}time{white-space:nowrap}.verbatim,td,dd,h1,h2,p.id{white-space:pre-wrap}
 dialog{background:var(--paper);color:var(--ink);border:1px solid var(--faint);border-radius:12px;width:40rem;max-width:calc(100vw - 24px)}
 dialog::backdrop{background:#000a}
 @media (min-width:761px){.stacked th{overflow-wrap:normal}.stacked a.id,.stacked code{white-space:nowrap}.stacked td{min-width:7em}}

@@ -28,8 +28,10 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("the search", ()
   let browser: Browser;
   let page: Page;
   let client: Client;
-  let pool: Pool;
-  let shop: HttpServer;
+  /** A service's processes: one at each coordinator. */
+  let east: HttpServer;
+  let west: HttpServer;
+  const opened: (() => unknown)[] = [];
   /** That of the coordinator which begins nothing. */
   let api: ConsoleApi;
 
@@ -45,32 +47,39 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("the search", ()
     await Promise.all([...coordinators, orders].map((each) => each.start()));
     api = new ConsoleApi(addresses[1]!);
     await eventually("all three answer", async () => (await api.overview()).nodes.length === 3);
-    [client, pool] = [connect(addresses[0]), new Pool({ connectionString: postgres.urlOf("orders") })];
+    client = connect(addresses[0]);
+    [east, west] = [await shopOf(client), await shopOf(connect(addresses[1]))];
+    page = await (await browser.newContext()).newPage();
+    await page.goto(api.url);
+  });
+
+  async function shopOf(own: Client): Promise<HttpServer> {
+    const pool = new Pool({ connectionString: postgres.urlOf("orders") });
     const idempotency = {
       user: ({ headers }: { headers: Record<string, string> }) => headers["authorization"],
       timeoutMs: 200_000,
     };
-    const { middleware } = enlist(pool, { client, participant: "orders", idempotency });
-    shop = createServer((request, response) =>
+    const { middleware } = enlist(pool, { client: own, participant: "orders", idempotency });
+    const shop = createServer((request, response) =>
       middleware(request, response, async () => {
         await pool.query("INSERT INTO orders VALUES ($1)", [request.url]);
         response.writeHead(request.url === "/failing" ? 500 : 201).end("the stored receipt");
       }),
     );
     await once(shop.listen(0, "127.0.0.1"), "listening");
-    page = await (await browser.newContext()).newPage();
-    await page.goto(api.url);
-  });
+    opened.push(() => (own.close(), shop.close(), pool.end()));
+    return shop;
+  }
+
   afterAll(async () => {
-    client.close();
-    shop.close();
-    await Promise.all([browser.close(), pool.end(), ...[...coordinators, orders].map((each) => each.kill())]);
+    await Promise.all(opened.map(async (close) => close()));
+    await Promise.all([browser.close(), ...[...coordinators, orders].map((each) => each.kill())]);
     await postgres.close();
     rmSync(directory, { recursive: true });
   });
 
   /** @returns the id in the response's header */
-  async function order(path: string, key: string, more = {}): Promise<string> {
+  async function order(path: string, key: string, more = {}, shop = east): Promise<string> {
     const headers = { "Idempotency-Key": key, Authorization: "Bearer the-credential", ...more };
     const response = await fetch(`http://127.0.0.1:${(shop.address() as AddressInfo).port}${path}`, {
       method: "POST",
@@ -91,7 +100,8 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("the search", ()
   test("a failed request is found by its response's header, its key and its trace", async () => {
     const traceparent = `00-${TRACE_ID}-00f067aa0ba902b7-01`;
     const id = await order("/failing", "first", { traceparent });
-    for (const text of [id, "first", TRACE_ID, traceparent]) {
+    const pasted = [`"${id}"`, `${id}.`, TRACE_ID.toUpperCase(), `traceparent: ${traceparent}`];
+    for (const text of [id, "first", TRACE_ID, traceparent, ...pasted]) {
       await page.getByRole("link", { name: "Cluster" }).click();
       await expectFound(text, id, "POST /failing", "aborted", "5xx");
     }
@@ -112,6 +122,24 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("the search", ()
     await page.getByRole("link", { name: "Cluster" }).click();
     await expectFound(id, "third", "committed", "POST /orders");
     await expectFound('"third"', id, "POST /orders");
+  });
+
+  test("a key is shown as it was sent", async () => {
+    await expectFound("two  spaces", await order("/orders", "two  spaces"), "two  spaces");
+  });
+
+  test("a key's commit comes before its aborted try, also after a restart of the commit's coordinator", async () => {
+    const traceId = TRACE_ID.replace("4", "5");
+    const aborted = await order("/failing", "fourth", { traceparent: `00-${traceId}-00f067aa0ba902b7-01` }, west);
+    const committed = await order("/orders", "fourth");
+    await eventually("the commit is applied", async () => (await postgres.prepared()).length === 0);
+    await coordinators[0]!.kill();
+    await coordinators[0]!.start();
+    for (const text of ["fourth", traceId]) {
+      await page.getByRole("link", { name: "Cluster" }).click();
+      await expectFound(text, aborted);
+      expect(await page.locator("main").innerText()).toMatch(RegExp(`${committed}.*committed.*${aborted}`, "s"));
+    }
   });
 
   test("after a restart an open transaction is aborted, and each slip of its id is unknown everywhere", async () => {

@@ -20,6 +20,8 @@ export interface PlannedAct {
 
 export interface Acting {
   readonly button: (act: PlannedAct) => ComponentChild;
+  /** Removes what was done last from the view. */
+  readonly dismiss: () => void;
   /** The dialog, and what was done last. It has to stay in its place while the view changes. */
   readonly view: ComponentChild;
 }
@@ -37,6 +39,7 @@ export function useActs(onDone: () => void): Acting {
   };
   return {
     button: (act) => h("button", { type: "button", key: act.label, onClick: () => setPlanned(act) }, `${act.label} …`),
+    dismiss: () => setDone(""),
     view: h(
       "div",
       {},

@@ -19,7 +19,10 @@ export function TransactionList({
 }): ComponentChild {
   const asked = useAnswer<ListView>(withQuery("/v1/cluster/transactions", query), null);
   const { transactions = [] } = asked.answer ?? {};
-  const only = found !== undefined && transactions.length === 1 ? transactions[0]?.transaction : undefined;
+  const [first] = transactions;
+  // A node that has not answered may know the commit that followed an aborted try, and the list names such nodes.
+  const isAll = first?.state !== "aborted" || asked.answer?.unanswered.length === 0;
+  const only = found !== undefined && transactions.length === 1 && isAll ? first?.transaction : undefined;
   useEffect(() => void (only !== undefined && location.replace(`#/transactions/${only}`)), [only]);
   const onSubmit = (event: SubmitEvent): void => {
     event.preventDefault();

@@ -8,7 +8,9 @@ import { ConsumerPage, Messages } from "./messages.ts";
 import { Overview } from "./overview.ts";
 import { TransactionPage } from "./transaction.ts";
 
-const TRANSACTION = /^[A-Za-z][\w-]*\.[0-9a-z]{4}\.[0-9a-z]{8}(-[0-9a-z]{8})?$/;
+/** An id, also with the header's name, the quotes or the punctuation that were copied with it. */
+const TRANSACTION =
+  /^\W*(?:[Nn]emcon-[Tt]ransaction:\W*)?([A-Za-z][\w-]*\.[0-9a-z]{4}\.[0-9a-z]{8}(?:-[0-9a-z]{8})?)[^\w-]*$/;
 const TABS = [
   ["#/", "Cluster"],
   ["#/transactions", "Transactions"],
@@ -23,7 +25,9 @@ function viewOf(hash: string, round: number): { readonly tab: (typeof TABS)[numb
   if (name === "transactions")
     return { tab: TABS[1], view: id === "" ? h(TransactionList, { key, query }) : h(TransactionPage, { key, id }) };
   if (name === "messages") return { tab: TABS[2], view: h(Messages, {}) };
-  if (name === "consumer") return { tab: TABS[2], view: h(ConsumerPage, { key, query }) };
+  // A consumer's pages are one view, so that the confirmation of an act outlasts the page that the act has emptied.
+  const consumer = JSON.stringify([round, query["at"], query["topic"], query["consumer"]]);
+  if (name === "consumer") return { tab: TABS[2], view: h(ConsumerPage, { key: consumer, query }) };
   return { tab: TABS[0], view: h(Overview, {}) };
 }
 
@@ -32,9 +36,8 @@ function search(event: SubmitEvent, onSame: () => void): void {
   event.preventDefault();
   const text = new FormData(event.currentTarget as HTMLFormElement).get("search") as string;
   const before = location.hash;
-  location.hash = TRANSACTION.test(text.trim())
-    ? `#/transactions/${text.trim()}`
-    : withQuery("#/transactions", { key: text, found: "1" });
+  const id = TRANSACTION.exec(text)?.[1];
+  location.hash = id === undefined ? withQuery("#/transactions", { key: text, found: "1" }) : `#/transactions/${id}`;
   if (location.hash === before) onSame();
 }
 

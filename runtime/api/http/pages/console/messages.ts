@@ -135,6 +135,13 @@ function parkedTable(
 ): ComponentChild {
   if (messages.length === 0) return h("p", {}, "Nothing is parked.");
   const { at: participant, topic, consumer } = query;
+  const pages = pagesOf(query);
+  const waitOf = (position: number, key: string): string => {
+    const ahead = messages.find((each) => key !== "" && each.key === key && each.position < position);
+    if (ahead !== undefined) return `waits for message ${ahead.position}`;
+    // An earlier page may have a message of its key.
+    return key !== "" && pages.length > 0 ? "waits for its turn" : "waits for a worker";
+  };
   const rows = messages.map(({ position, key, transaction, committedAt, reason, again, retryFailed }) => {
     const button = (act: "retry" | "drop", label: string): ComponentChild =>
       acting?.button({
@@ -148,7 +155,7 @@ function parkedTable(
     const buttons = h(
       "div",
       { class: "buttons" },
-      again ? badge("waits for a worker") : button("retry", "Retry"),
+      again ? badge(waitOf(position, key)) : button("retry", "Retry"),
       button("drop", "Drop"),
     );
     return [
@@ -160,10 +167,10 @@ function parkedTable(
       buttons,
     ] as const;
   });
-  const pages = pagesOf(query);
+  const onClick = () => acting?.dismiss();
   const links = [
-    pages.length > 0 && h("a", { href: pageHref(query, pages.slice(1)) }, "Earlier ones"),
-    next > 0 && h("a", { href: pageHref(query, [String(next), ...pages]) }, "Later ones"),
+    pages.length > 0 && h("a", { href: pageHref(query, pages.slice(1)), onClick }, "Earlier ones"),
+    next > 0 && h("a", { href: pageHref(query, [String(next), ...pages]), onClick }, "Later ones"),
   ];
   return [
     h(Table, { head: ["position", "key", "sent", "reason", "acts"], rows }),
