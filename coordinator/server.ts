@@ -42,6 +42,7 @@ import { limits as fixedLimits } from "../runtime/base/values/index.ts";
 import type { HttpServices } from "../runtime/api/http/index.ts";
 import type { MembersRequest } from "../runtime/api/index.ts";
 import { consoleOf } from "./console/components.ts";
+import { UnfinishedTransactions } from "./console/unfinished.ts";
 import { coordinatorsIn, Members } from "./replicas/members.ts";
 import { OtherCoordinators } from "./replicas/others.ts";
 import { ofOwnNode } from "./replicas/own-services.ts";
@@ -194,6 +195,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
   const isNeeded = (peer: string): boolean =>
     coordinator.engine.cluster.peer(peer)?.role !== "acceptor" ||
     coordinator.groups.members().some((each) => each.node === peer);
+  const unfinished = new UnfinishedTransactions(coordinator);
   const operated: OperatedNode = {
     node,
     role: "coordinator",
@@ -206,6 +208,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
     hasDroppedRows: () => false,
     locks: () => [],
     missing: (id) => coordinator.queries.missing(id),
+    besideEngine: () => unfinished.all(),
     groups: {
       list: () => coordinator.keptGroups(),
       reconfigure: (group, reason) => reconfiguration.to(group, reason),
@@ -278,6 +281,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
       else if (item.kind === "external-database") coordinator.resources.report(from, item.takesConvoys);
     },
     onLinked: (peer, isUp) => {
+      if (peer.role === "participant") unfinished.linkChanged(peer.node, isUp);
       linked.changed(peer.node, isUp);
       roster.changed(peer, isUp);
       isBesideParticipants = holdsMostParticipants(host);

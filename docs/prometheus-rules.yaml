@@ -23,7 +23,7 @@ groups:
         expr: nemcon_longest_wait_seconds > 60
         annotations:
           summary: "A transaction at {{ with $labels.node }}{{ . }}@{{ end }}{{ $labels.instance }} has been {{ $labels.state }} for {{ $value | humanizeDuration }}"
-          description: "nemcon operator in-doubt says for whom it waits, and which servers to start; nemcon tx list --state active shows those that still take work."
+          description: "nemcon operator in-doubt lists it, with what it waits for."
           runbook_url: operate/operations.md#nemcontransactionwaits
 
       - alert: NemconDataNeedsRepair

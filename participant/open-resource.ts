@@ -57,6 +57,7 @@ export interface OpenResource {
   > | null;
   /** Absent: the database commits with the journal. */
   readonly wasCommitted?: ExternalResource["wasCommitted"];
+  readonly rollbacks?: ExternalResource["rollbacks"];
   /** Absent: the database commits with the journal. */
   readonly orphans?: () => readonly Orphan[];
   /** Has to end before the journal is replayed. Absent: the journal lacks no votes. */
@@ -212,6 +213,7 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
         else log.error(why);
       },
       onRetry: warn,
+      calendarMs: () => Date.now(),
     }),
   );
   const isReplaced = database instanceof SqlDatabase ? () => database.outageCause === "replaced" : undefined;
@@ -236,6 +238,7 @@ function openExternal(host: NodeHost, config: ParticipantConfig, hooks: Hooks): 
     },
     server: database instanceof SqlDatabase ? database : null,
     orphans: () => earlier.orphans,
+    rollbacks: () => external.rollbacks(),
     wasCommitted: (transaction) => external.wasCommitted(transaction),
     ...(database instanceof SqlDatabase &&
       host.journal.mayLackVotes && {

@@ -279,6 +279,7 @@ function createHandlers(
   const forward = host.closing(new WorkForwarder((coordinator) => linked(coordinator)?.address ?? null, host.security));
   const isNeeded = (peer: string): boolean =>
     participant.engine.cluster.peer(peer)?.role !== "acceptor" || neighbours.needsAcceptor(peer);
+  const missingDatabase = (): string => (outage() === null ? "" : `the database of ${config.node} is not available`);
   const operated: OperatedNode = {
     node,
     role: "participant",
@@ -293,10 +294,16 @@ function createHandlers(
     isConvoy: (transaction) => resource.isConvoy?.(transaction) === true,
     wasCommitted,
     orphans,
+    outage,
+    besideEngine: () =>
+      Array.from(opened.rollbacks?.() ?? [], (each) => {
+        return { ...each, protocol: "", state: "aborting", participants: [node], detail: missingDatabase() };
+      }),
     missing: (transaction) => {
       const { state, others = [] } = participant.engine.live(transaction)?.view ?? {};
       if (state === "in-doubt" && wasCommitted(transaction)) return "its database has committed it already";
-      if (state !== "in-doubt" || others.length === 0) return "";
+      if (state !== "in-doubt") return missingDatabase();
+      if (others.length === 0) return "";
       const group = { version: 0, acceptors: others };
       return missingFor(
         [],

@@ -73,10 +73,13 @@ async function askAll(shell: Shell, at: string): Promise<Everywhere> {
     );
     news = heard.flat();
   }
+  const databases = answers
+    .values()
+    .flatMap(({ node, databaseOutage: why }) => (why === "" ? [] : [{ node, role: "database", why }]));
   return {
     first,
     answers: [...answers.values()].toSorted(byRole),
-    unanswered: [...unanswered.values()].filter(({ node }) => !answers.has(node)).toSorted(byRole),
+    unanswered: [...unanswered.values().filter(({ node }) => !answers.has(node)), ...databases].toSorted(byRole),
   };
 }
 
@@ -112,7 +115,10 @@ function inDoubtText({ answers, unanswered }: Everywhere): string {
     lists.push(`No transaction waits for a decision at ${answers.map(({ node }) => node).join(", ")}.`);
   if (unanswered.length > 0)
     lists.push(
-      ["These did not answer:", ...unanswered.map(({ node, role, why }) => `  the ${role} ${node}: ${why}`)].join("\n"),
+      [
+        "These did not answer, and may hold further transactions:",
+        ...unanswered.map(({ node, role, why }) => `  the ${role} ${node}: ${why}`),
+      ].join("\n"),
     );
   return lists.join("\n\n");
 }

@@ -192,11 +192,16 @@ export function nextStepsOf(findings: Findings): Step[] {
     ];
   }
   if (own === undefined && state in DECIDED) return [step(fromBranchesAlone(findings), ...show)];
-  if (state === "committing" || state === "aborting" || inDoubt.length > 0) {
+  if (state === "committing" || state === "aborting" || inDoubt.length > 0 || isEndingSomewhere(findings)) {
     const known = decisionIn(sightings)?.decision;
     const ended =
       known === undefined ? "Not every branch has ended." : `The decision is ${known}, and not every branch has ended.`;
     return [step(`${ended} ${missing ?? "The remaining branches end automatically."}`, ...show)];
+  }
+  const unheard = state === "aborted" ? mayHavePrepared(findings) : [];
+  if (unheard.length > 0) {
+    const text = `The decision is abort, and rows may still be locked at a participant that gives no answer. Bring back ${listed(unheard)}: a branch that is prepared there is then rolled back automatically.`;
+    return [step(text, ...show)];
   }
   if (state === "aborted") {
     const { meaning = "", remedy = "" } = aborts[reason] ?? {};
@@ -233,6 +238,22 @@ export function nextStepsOf(findings: Findings): Step[] {
       ...show,
     ),
   ];
+}
+
+/** A coordinator reports an outcome that needs no acknowledgement before the branches have ended. */
+function isEndingSomewhere({ summary, sightings }: Findings): boolean {
+  return (
+    summary.state in DECIDED &&
+    sightings.some(({ state, waiting }) => ["committing", "aborting"].includes(waiting?.state ?? state))
+  );
+}
+
+/** A vote that has not arrived may be a yes. */
+function mayHavePrepared(findings: Findings): string[] {
+  const votes = atCoordinator(findings.sightings)?.votes ?? [];
+  return silentParticipants(findings).filter(
+    (node) => !votes.some(({ participant, vote }) => participant === node && vote !== "yes"),
+  );
 }
 
 /** No coordinator knows it, and the branches that are known have ended or are ending. */

@@ -21,8 +21,6 @@ import { NO_ORIGIN } from "../../runtime/base/values/index.ts";
 /** The totals are noted so often, and so many notes are kept: a minute. */
 const NOTE_MS = 5_000;
 const NOTES = 12;
-/** A transaction that takes work for longer needs a look, as the alert NemconTransactionWaits says. */
-const LONG_OPEN_MS = 60_000;
 
 export class CoordinatorDescription implements DescribedRole {
   readonly operated: OperatedNode;
@@ -47,15 +45,7 @@ export class CoordinatorDescription implements DescribedRole {
   }
 
   describe(): proto.DescribeResponse {
-    const nowMs = this.clock.calendarMs();
-    const long = [...this.coordinator.openTransactions.all()].filter(({ sinceMs }) => nowMs - sinceMs > LONG_OPEN_MS);
-    const [oldest] = long.toSorted((a, b) => a.sinceMs - b.sinceMs);
-    const { node: coordinator } = this.operated;
-    const open = { state: "active", coordinator, coordinatorConnected: true, stuck: true, count: long.length };
-    return {
-      decisions: this.decisions(),
-      longOpen: oldest === undefined ? null : { ...open, oldest: oldest.id, longestMs: nowMs - oldest.sinceMs },
-    };
+    return { decisions: this.decisions() };
   }
 
   private decisions(): proto.Decisions {

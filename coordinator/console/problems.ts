@@ -19,8 +19,10 @@ export function problemsOf(survey: Survey, view: Pick<ClusterOverview, "consumer
   const groups = answers.flatMap((at) =>
     at.waitingGroups.filter(({ stuck }) => stuck).map((group) => ({ ...group, at })),
   );
-  const { heuristic, orphaned, waiting } = Object.groupBy(groups, ({ state }) =>
-    state === "heuristic" || state === "orphaned" ? state : "waiting",
+  const { heuristic, orphaned, active, waiting } = Object.groupBy(groups, ({ state, detail, coordinatorConnected }) =>
+    state === "heuristic" || state === "orphaned" || (state === "active" && detail === "" && coordinatorConnected)
+      ? state
+      : "waiting",
   );
   const streaks = unexplainedStreaks(survey);
   return [
@@ -32,7 +34,9 @@ export function problemsOf(survey: Survey, view: Pick<ClusterOverview, "consumer
     ...neverServed(answers, [...answers.map(({ service }) => service), ...unanswered.map(({ node }) => node)]),
     ...processProblems(answers),
     ...answers.flatMap((answer) => unlinked(answer, answers)),
-    ...answers.flatMap(longOpen),
+    ...Array.from(Map.groupBy(active ?? [], ({ coordinator }) => coordinator).values(), (own) =>
+      longOpen(own, answers, asking),
+    ),
     ...view.consumers.flatMap((consumer) => ofConsumer(consumer, asking)),
     ...streaks.map((streak) => commitsNothing(streak, asking)),
     ...manyAborts(answers, streaks, asking),
@@ -118,7 +122,7 @@ function inDoubt(groups: readonly Group[], { answers, unanswered }: Survey): Tol
   const start = isDead
     ? `Start ${coordinator}${details.length > 0 ? ", and what else is missing" : ""}`
     : details.length > 0
-      ? "Bring back the missing nodes"
+      ? "Bring back what is missing"
       : `See what ${coordinator} waits for, such as a slow vote or a link`;
   const next =
     successor === ""
@@ -127,7 +131,11 @@ function inDoubt(groups: readonly Group[], { answers, unanswered }: Survey): Tol
   return {
     kind: "in-doubt",
     title: `${isExact ? "" : "At least "}${counted(count, "transaction", ["is", "are"])} ${isUndecided ? "in doubt" : "stuck"} at ${where}`,
-    why: [cause, ...details.map(sentence), ...(isUndecided ? ["Rows stay locked meanwhile."] : [])].join(" "),
+    why: [
+      cause,
+      ...details.map(sentence),
+      isUndecided ? "Rows stay locked meanwhile." : "Rows may stay locked meanwhile.",
+    ].join(" "),
     forMs: oldest.longestMs,
     transaction: oldest.oldest,
     count,
@@ -144,7 +152,7 @@ const OUTAGES: Readonly<Record<string, readonly [state: string, remedy: string]>
   unusable: ["answers, but can't be used", "Remove that cause. The participant then resumes automatically."],
 };
 
-function ofNode({ node, service, database, diskFull }: Described): Told[] {
+function ofNode({ node, service, database, diskFull, waitingGroups }: Described): Told[] {
   const found: Told[] = [];
   if (diskFull)
     found.push({
@@ -160,12 +168,16 @@ function ofNode({ node, service, database, diskFull }: Described): Told[] {
     "is down",
     `Start the database, or repair the connection to it. ${service} then finishes the decided transactions: do not end prepared transactions in the database itself.`,
   ];
+  // The oldest group comes first.
+  const waiting = waitingGroups.filter((group) => group.state !== "heuristic");
   if (outage !== "")
     found.push({
       kind: "database",
       title: `${whose} ${state}`,
       why: `${sentence(outage)} New transactions there abort, and decided ones wait.`,
       forMs: outageMs,
+      transaction: waiting[0]?.oldest ?? "",
+      count: waiting.reduce((sum, { count }) => sum + count, 0),
       next: [step(remedy)],
     });
   if (slots !== null && slots.size > 0 && slots.free === 0)
@@ -235,19 +247,19 @@ function unlinked({ node, role, servers }: Described, answers: readonly Describe
   ];
 }
 
-function longOpen({ node, address, longOpen: open }: Described): Told[] {
-  if (open === null) return [];
-  return [
-    {
-      kind: "long-open",
-      title: `${counted(open.count, "transaction", ["has", "have"])} been open at ${node} for over a minute`,
-      why: "A client has neither committed nor aborted, and any rows that it has locked stay locked.",
-      forMs: open.longestMs,
-      transaction: open.oldest,
-      count: open.count,
-      next: [step("Abort the transaction if its client hangs.", "tx", "abort", open.oldest, "--coordinator", address)],
-    },
-  ];
+function longOpen(groups: readonly Group[], answers: readonly Described[], asking: string): Told {
+  const { oldest, count, isExact } = sumOf(groups);
+  const { coordinator, oldest: transaction } = oldest;
+  const address = answers.find(({ node }) => node === coordinator)?.address ?? asking;
+  return {
+    kind: "long-open",
+    title: `${isExact ? "" : "At least "}${counted(count, "transaction", ["has", "have"])} been open at ${coordinator} for over a minute`,
+    why: "A client has neither committed nor aborted, and any rows that it has locked stay locked.",
+    forMs: oldest.longestMs,
+    transaction,
+    count,
+    next: [step("Abort the transaction if its client hangs.", "tx", "abort", transaction, "--coordinator", address)],
+  };
 }
 
 const GONE = "If the consumer is no longer needed, delete it, since messages are kept for it:";

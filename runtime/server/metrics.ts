@@ -230,7 +230,7 @@ function waitingMetrics(waiting: Iterable<Waiting>, activeMs: number): readonly 
     {
       name: "nemcon_waiting_transactions",
       type: "gauge",
-      help: "Transactions that wait for a decision or for a server, and those with an unresolved heuristic outcome.",
+      help: "Transactions that wait for a decision or a server, take unusually long, or have an unresolved heuristic outcome.",
       samples: Array.from(counts, ([state, value]) => ({ labels: { state }, value })),
     },
     {

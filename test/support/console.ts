@@ -60,6 +60,28 @@ export async function expectLocksAlike(coordinator: string, participant: string,
   }
 }
 
+/**
+ * Holds the console, `operator in-doubt` and the metrics to listing a transaction that waits.
+ *
+ * @param scraped the process of the node at which it waits
+ */
+export async function expectListed(
+  coordinator: string,
+  transaction: string,
+  state: string,
+  scraped = coordinator,
+): Promise<void> {
+  const [api, entry] = [new ConsoleApi(coordinator), expect.objectContaining({ transaction, state })];
+  await expect.poll(async () => (await api.overview()).inDoubt, { interval: 200 }).toContainEqual(entry);
+  expect((await api.list({ state: "in-doubt" })).transactions).toMatchObject([{ transaction }]);
+  const { stdout } = await nemcon(["operator", "in-doubt", "--at", coordinator, "--json"]);
+  expect(JSON.parse(stdout).transactions).toContainEqual(entry);
+  const metrics = await (await fetch(`http://${scraped}/metrics`)).text();
+  expect(metrics).toMatch(RegExp(`^nemcon_waiting_transactions\\{.*"${state}".*\\} 1$`, "m"));
+  // The alert NemconTransactionWaits reads this one.
+  expect(metrics).toMatch(RegExp(`^nemcon_longest_wait_seconds\\{.*"${state}".*\\} [0.]*[1-9]`, "m"));
+}
+
 /** What one node tells the console of a transaction. */
 export function seenAt(address: string, transaction: string): Promise<unknown> {
   const { path, requestSerialize, responseDeserialize } = services.console.FindTransactions;

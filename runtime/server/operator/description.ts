@@ -5,14 +5,8 @@ import { ownerOf, type TransactionId } from "../../../protocols/index.ts";
 import { durableCalls, type OperatorCalls } from "./calls.ts";
 import type { AskedNode } from "./committed.ts";
 import { KeptAnswer } from "./kept.ts";
-import {
-  knownServers,
-  operatorActs,
-  waitingOf,
-  waitingTransactions,
-  type OperatedNode,
-  type WaitingTransaction,
-} from "./service.ts";
+import { knownServers, operatorActs, type OperatedNode } from "./service.ts";
+import { isStuck, waitingOf, waitingTransactions, type WaitingTransaction } from "./waiting.ts";
 import { detailWithoutValues, locksWithoutValues, withoutValues } from "./values.ts";
 
 export type FindRequest = proto.FindTransactionsRequest__Output;
@@ -49,12 +43,6 @@ export interface DescribedRole {
 export const MOST_DESCRIBED = 100;
 /** The transactions on a page. A node lists one more, by which the console knows of a further page. */
 export const PAGE_SIZE = 50;
-/** After so long no healthy cluster lets a transaction wait, in milliseconds. */
-const STUCK_MS = 5_000;
-
-export function isStuck({ state, coordinatorConnected, forMs }: Omit<WaitingTransaction, "locks">): boolean {
-  return state === "heuristic" || state === "orphaned" || !coordinatorConnected || forMs >= STUCK_MS;
-}
 
 /** @param role null: an acceptor */
 export function consoleCalls(asked: AskedNode, described: DescribedNode, role: DescribedRole | null): OperatorCalls {
@@ -79,10 +67,14 @@ export function consoleCalls(asked: AskedNode, described: DescribedNode, role: D
       const events = (await described.eventsOf(transaction)).map(eventWithoutValues);
       const own = (await role?.find(transaction)) ?? null;
       const [withKey = null] = withKeys;
-      const found = own === null ? withKey : { ...withKey, ...own };
-      if (role === null || found === null) return { events };
+      const known = own === null ? withKey : { ...withKey, ...own };
+      if (role === null) return { events };
       // A member is repaired and forgotten with its convoy.
-      const listed = waitingOf(role.operated, (found.state === "heuristic" && found.convoy) || transaction);
+      const listed = waitingOf(role.operated, (known?.state === "heuristic" && known.convoy) || transaction);
+      // A branch has not ended while its database may still have it.
+      const isEnding = asked.role === "participant" && listed?.state === "aborting";
+      const found = isEnding ? { ...known, transaction, state: listed.state } : known;
+      if (found === null) return { events };
       return {
         events,
         transactions: [shown({ ...found, waiting: listed && waitingShown(listed) })],
@@ -100,14 +92,14 @@ export function consoleCalls(asked: AskedNode, described: DescribedNode, role: D
 
 function waitingAt(operated: OperatedNode): proto.DescribeResponse {
   // Locks are put into words only for those that are listed.
-  const all = [...waitingTransactions({ ...operated, locks: () => [] })].toSorted((a, b) => b.forMs - a.forMs);
+  const all = [...waitingTransactions(operated, false)].toSorted((a, b) => b.forMs - a.forMs);
   const groups = Map.groupBy(all, (each) =>
     [each.state, each.coordinator, isStuck(each), each.state === "heuristic" ? "" : each.detail].join("\0"),
   );
   return {
     waiting: all
       .slice(0, MOST_DESCRIBED)
-      .map((each) => waitingShown({ ...each, locks: [...operated.locks(each.transaction)] })),
+      .map((each) => waitingShown({ ...each, locks: [...each.locks, ...operated.locks(each.transaction)] })),
     waitingGroups: [...groups.values()].slice(0, MOST_DESCRIBED).map((group) => {
       const oldest = group[0] as WaitingTransaction;
       const { state, coordinator, coordinatorConnected, transaction, forMs } = oldest;
@@ -124,7 +116,7 @@ function pageAt(role: DescribedRole, request: FindRequest, withKeys: readonly Fo
     found !== null &&
     (caller === "" || found.caller === caller) &&
     (participant === "" || found.participants?.includes(participant) === true);
-  const byId = new Map(withKeys.map((each) => [each.transaction, each]));
+  const byId = new Map([...withKeys, ...waitingFor(role, request)].map((each) => [each.transaction, each]));
   return [...Map.groupBy(new Set([...role.candidates(request), ...byId.keys()]), ownerOf)].flatMap(([owner, ids]) => {
     if (coordinator !== "" && owner !== coordinator) return [];
     const last = before.find((id) => ownerOf(id) === owner);
@@ -135,6 +127,20 @@ function pageAt(role: DescribedRole, request: FindRequest, withKeys: readonly Fo
       .take(PAGE_SIZE + 1)
       .toArray();
   });
+}
+
+/** The filter `in-doubt` also lets through what waits for a server, in whatever state. */
+function waitingFor(role: DescribedRole, request: FindRequest): FoundTransaction[] {
+  if (request.state !== "in-doubt" || request.key !== "") return [];
+  return waitingTransactions(role.operated, false)
+    .filter(({ state }) => state !== "heuristic")
+    .map(({ transaction, state, detail }) => ({
+      ...role.listed(transaction, { ...request, state: "" }),
+      transaction,
+      state,
+      detail,
+    }))
+    .toArray();
 }
 
 function shown(found: FoundTransaction): FoundTransaction {

@@ -12,7 +12,6 @@ export {
 } from "./calls.ts";
 export {
   consoleCalls,
-  isStuck,
   MOST_DESCRIBED,
   PAGE_SIZE,
   type DescribedNode,
@@ -23,13 +22,7 @@ export {
 } from "./description.ts";
 export { KeptAnswer } from "./kept.ts";
 export { checkReason } from "./reason.ts";
-export {
-  acceptorOperatorService,
-  hasOutlivedCoordinator,
-  operatorService,
-  waitingTransactions,
-  type OperatedNode,
-  type WaitingTransaction,
-} from "./service.ts";
+export { acceptorOperatorService, hasOutlivedCoordinator, operatorService, type OperatedNode } from "./service.ts";
 export { orphanedTransactions } from "./orphans.ts";
 export { withoutValues } from "./values.ts";
+export { isStuck, waitingTransactions, type Unfinished, type WaitingTransaction } from "./waiting.ts";

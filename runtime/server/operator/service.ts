@@ -14,21 +14,17 @@ import { needsOperator } from "../../engine/index.ts";
 import { NemconError } from "../../base/errors/index.ts";
 import { identityOf, unary } from "../../net/grpc/index.ts";
 import type { Log } from "../../base/telemetry/logs/index.ts";
-import { orphanedTransactions, type WithOrphans } from "./orphans.ts";
+import { orphanedTransactions } from "./orphans.ts";
 import { checkReason } from "./reason.ts";
 import { retire } from "./retirement.ts";
+import { waitingTransactions, type WaitingNode, type WaitingTransaction } from "./waiting.ts";
 import { afterTransaction, firstPage } from "../../base/values/index.ts";
 
 /** The functions and properties of a node that the operator service uses. */
-export interface OperatedNode extends AskedNode, Pick<WithOrphans, "orphans"> {
+export interface OperatedNode extends AskedNode, WaitingNode {
   readonly log: Log;
-  /** The locks that a transaction holds, as text. */
-  readonly locks: (transaction: TransactionId) => readonly string[];
-  /**
-   * What a live transaction waits for and can't reach, beside a branch's coordinator, as text; "": nothing that this node
-   * knows.
-   */
-  readonly missing: (transaction: TransactionId) => string;
+  /** Why its database gives no answer; null: it answers. Default: the node has no database. */
+  readonly outage?: () => { readonly why: string } | null;
   /** Whether a branch here is that of a convoy. Default: none is. */
   readonly isConvoy?: (transaction: TransactionId) => boolean;
   /** Whether the database has committed a branch that is in doubt here. Default: none. */
@@ -42,12 +38,6 @@ export interface OperatedNode extends AskedNode, Pick<WithOrphans, "orphans"> {
    */
   readonly retire: ((participant: NodeId, reason: string) => void) | null;
 }
-
-/** A transaction that waits for a decision or for a server, or whose heuristic outcome nobody has acknowledged. */
-export type WaitingTransaction = Required<Omit<proto.InDoubt, "forMs">> & {
-  /** Since it began, or since this server started if that was later. */
-  readonly forMs: number;
-};
 
 /** Those that coordinators and participants have, beside the calls of calls.ts. */
 type ServedMethod = "ListInDoubt" | "ListAcceptors" | "Reconfigure" | "Retire" | "ListCommitted";
@@ -78,7 +68,8 @@ export function operatorService(operated: OperatedNode): Pick<proto.OperatorHand
     ListInDoubt: unary(({ pageSize, afterTransaction: after }) => {
       const waiting = waitingTransactions(operated);
       const { items, hasMore } = firstPage(pageSize === 0 ? waiting : afterTransaction(waiting, after), pageSize);
-      return { node, role, transactions: items, servers: [...knownServers(operated)], hasMore };
+      const databaseOutage = operated.outage?.()?.why ?? "";
+      return { node, role, transactions: items, servers: [...knownServers(operated)], hasMore, databaseOutage };
     }),
     ListAcceptors: unary(() => durable.listAcceptors()),
     Reconfigure: unary((request, call) => durable.reconfigure(by(call), request)),
@@ -105,79 +96,8 @@ export function* knownServers({ engine, addressOf, isNeeded }: AskedNode): Gener
       yield { node, role, address: addressOf(node), incarnation, idsEnd: engine.outcomes.watermark(node)?.below ?? "" };
 }
 
-export function* waitingTransactions(operated: OperatedNode): Generator<WaitingTransaction> {
-  const { role, engine } = operated;
-  for (const transaction of engine.liveIds()) {
-    const found = unfinished(operated, transaction);
-    if (found !== null) yield found;
-  }
-  yield* orphanedTransactions(operated);
-  if (role !== "coordinator") return;
-  for (const [transaction, outcome] of engine.outcomes.entries()) {
-    const found = unattended(operated, transaction, outcome);
-    if (found !== null) yield found;
-  }
-}
-
-/** One of `waitingTransactions`; null: it is none of them. */
-export function waitingOf(operated: OperatedNode, transaction: TransactionId): WaitingTransaction | null {
-  const outcome = operated.role === "coordinator" ? operated.engine.outcomes.get(transaction) : undefined;
-  return (
-    unfinished(operated, transaction) ??
-    orphanOf(operated, transaction) ??
-    (outcome === undefined ? null : unattended(operated, transaction, outcome))
-  );
-}
-
 function orphanOf(operated: OperatedNode, transaction: TransactionId): WaitingTransaction | undefined {
   return orphanedTransactions(operated).find((each) => each.transaction === transaction);
-}
-
-function unfinished(
-  { node, engine, isConnected, locks, missing }: OperatedNode,
-  transaction: TransactionId,
-): WaitingTransaction | null {
-  const live = engine.live(transaction);
-  if (live === undefined || live.view.state === "active") return null;
-  const { protocol, view, sinceMs } = live;
-  const detail = view.heuristic?.report ?? missing(transaction);
-  // Transactions that make progress are not shown.
-  if (view.state !== "in-doubt" && view.state !== "heuristic" && detail === "") return null;
-  const coordinator = view.coordinator ?? node;
-  const replacedBy = engine.services.successorOf(coordinator) ?? "";
-  return {
-    transaction,
-    protocol,
-    state: view.state,
-    coordinator,
-    coordinatorConnected: coordinator === node || isConnected(replacedBy || coordinator),
-    participants: [...view.participants],
-    forMs: Math.max(0, Date.now() - sinceMs),
-    locks: [...locks(transaction)],
-    detail,
-    replacedBy,
-  };
-}
-
-/** A coordinator's heuristic outcome that no operator has acknowledged yet. */
-function unattended(
-  { node }: OperatedNode,
-  transaction: TransactionId,
-  { protocol, closed, atMs }: NonNullable<ReturnType<OperatedNode["engine"]["outcomes"]["get"]>>,
-): WaitingTransaction | null {
-  if (closed.outcome !== "heuristic" || closed.until !== "acknowledged") return null;
-  return {
-    transaction,
-    protocol,
-    state: "heuristic",
-    coordinator: node,
-    coordinatorConnected: true,
-    participants: [...closed.participants],
-    forMs: Math.max(0, Date.now() - atMs),
-    locks: [],
-    detail: closed.detail,
-    replacedBy: "",
-  };
 }
 
 async function resolve(
@@ -189,20 +109,20 @@ async function resolve(
     throw new NemconError("INVALID_REQUEST", "The request names no decision: commit or abort.");
   const act = decision === "DECISION_COMMIT" ? "force-commit" : "force-abort";
   const before = stateOf(operated, transaction);
-  const isStuck = operated.role === "coordinator" ? operated.engine.isLive(transaction) : before === "in-doubt";
-  if (!isStuck && orphanOf(operated, transaction) !== undefined)
+  const isOpen = operated.role === "coordinator" ? operated.engine.isLive(transaction) : before === "in-doubt";
+  if (!isOpen && orphanOf(operated, transaction) !== undefined)
     throw new NemconError(
       "NOT_IN_DOUBT",
       `${transaction} was prepared with a journal that ${operated.node} no longer has. Find its decision, and commit it or roll it back in the database (docs/operate/recovery.md#orphaned-branches).`,
     );
-  const wasCommitted = isStuck && operated.wasCommitted?.(transaction) === true;
+  const wasCommitted = isOpen && operated.wasCommitted?.(transaction) === true;
   if (wasCommitted && act === "force-abort")
     throw new NemconError(
       "INVALID_REQUEST",
       `The database of ${operated.node} has committed ${transaction} already, so it can't be rolled back. Commit it here, and at its other participants.`,
     );
-  if (isStuck && !wasCommitted && act === "force-commit") checkConvoy(operated, transaction);
-  const after = isStuck ? await operate(operated, transaction, act, reason) : before;
+  if (isOpen && !wasCommitted && act === "force-commit") checkConvoy(operated, transaction);
+  const after = isOpen ? await operate(operated, transaction, act, reason) : before;
   if (after === before)
     throw new NemconError(
       "NOT_IN_DOUBT",

@@ -118,6 +118,15 @@ test.each<[string, Sighting[], string[], string, string]>([
   ["a heuristic outcome is repaired", [seen("c", "heuristic")], [], "Compare the data of a and b", "operator forget"],
   ["a dead coordinator comes before a repair", [seen("a", "heuristic")], ["c"], "Start c if you can", ""],
   ["a committed one needs nothing", [seen("c", "committed")], [], "Nothing is left to do.", ""],
+  ["an aborted one needs a silent participant", [seen("c", "aborted")], ["b", "other"], "Bring back b:", "tx show"],
+  [
+    "an aborted one does not need a participant that has voted no",
+    [seen("c", "aborted", { votes: [{ participant: "b", vote: "no" }] })],
+    ["b"],
+    "Nothing is left to do",
+    "tx show",
+  ],
+  ["a rollback has to be confirmed", [seen("c", "aborted"), seen("a", "aborting")], [], "not every branch", "tx show"],
   ["an unknown one needs the silent nodes", [], ["c"], "Bring back c, and look again", "tx show"],
 ])("the next step: %s", (_rule, sightings, dead, text, words) => {
   const [next] = nextStepsOf(findings(sightings, dead));

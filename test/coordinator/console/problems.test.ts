@@ -73,7 +73,7 @@ test.each<[string, Described[], string]>([
   ["a missing link between nodes that answer", [unlinked, described("a")], "c has no link to a"],
   [
     "long open transactions",
-    [described("c", { longOpen: { count: 2 } })],
+    ["c", "a"].map((node) => waits(node, [1, 2], { state: "active", coordinatorConnected: true })),
     "2 transactions have been open at c for over a minute",
   ],
   ["a working consumer after a minute", [consumer({ oldestMs: 60_000 })], STUCK],

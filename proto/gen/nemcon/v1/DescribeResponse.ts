@@ -21,7 +21,6 @@ export interface DescribeResponse {
   'waiting'?: (_nemcon_v1_InDoubt)[];
   'waitingGroups'?: (_nemcon_v1_WaitingGroup)[];
   'decisions'?: (_nemcon_v1_Decisions | null);
-  'longOpen'?: (_nemcon_v1_WaitingGroup | null);
   'database'?: (_nemcon_v1_DatabaseHealth | null);
   'topics'?: (_nemcon_v1_TopicSize)[];
   'consumers'?: (_nemcon_v1_ConsumerLag)[];
@@ -41,7 +40,6 @@ export interface DescribeResponse__Output {
   'waiting': (_nemcon_v1_InDoubt__Output)[];
   'waitingGroups': (_nemcon_v1_WaitingGroup__Output)[];
   'decisions': (_nemcon_v1_Decisions__Output | null);
-  'longOpen': (_nemcon_v1_WaitingGroup__Output | null);
   'database': (_nemcon_v1_DatabaseHealth__Output | null);
   'topics': (_nemcon_v1_TopicSize__Output)[];
   'consumers': (_nemcon_v1_ConsumerLag__Output)[];

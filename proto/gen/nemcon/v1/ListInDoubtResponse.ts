@@ -10,6 +10,7 @@ export interface ListInDoubtResponse {
   'transactions'?: (_nemcon_v1_InDoubt)[];
   'servers'?: (_nemcon_v1_KnownServer)[];
   'hasMore'?: (boolean);
+  'databaseOutage'?: (string);
 }
 
 export interface ListInDoubtResponse__Output {
@@ -18,4 +19,5 @@ export interface ListInDoubtResponse__Output {
   'transactions': (_nemcon_v1_InDoubt__Output)[];
   'servers': (_nemcon_v1_KnownServer__Output)[];
   'hasMore': (boolean);
+  'databaseOutage': (string);
 }

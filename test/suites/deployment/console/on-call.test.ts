@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import { freePorts } from "../../../../runtime/host/process/index.ts";
 import { nemcon } from "../../../cli/nemcon.ts";
 import { openBrowser, whyNoBrowser } from "../../../support/chromium.ts";
-import { ConsoleApi, lookAt } from "../../../support/console.ts";
+import { ConsoleApi, expectListed, lookAt } from "../../../support/console.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../../support/database-servers.ts";
 import { Cluster, eventually, Server } from "../../../support/processes/processes.ts";
 
@@ -259,7 +259,7 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     pause.abort();
     await failingAgain;
     await lookAt(page, "consumer");
-    await act("Retry 3", "A worker gets the message once more", "the mailbox is back");
+    await act("Retry 3", "Later messages with the same key wait for it", "the mailbox is back");
     await act("Retry 1", "A worker gets the message once more", "the mailbox is back");
     await act("Drop 2", "can't be undone", "sent by post");
     expect(cluster.standbys[0]?.stderr).toMatch(
@@ -293,11 +293,13 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     await failing;
 
     await page.goto(`${api.url}/#/consumer?at=bank-a&topic=${topic}&consumer=clerk`);
+    await row("Drop 50").getByText("waits for message 1").waitFor();
     await click("link", "Later ones");
     await row("Drop 51").waitFor();
     await click("link", "Later ones");
     await act("Drop 101", "can't be undone", "sent by post");
     await row("Drop 51").waitFor();
+    expect(await page.getByRole("status").innerText()).toContain("Dropped the parked message 101");
     await click("link", "Earlier ones");
     await row("Drop 50").waitFor();
 
@@ -335,6 +337,24 @@ describe.skipIf(whyNoBrowser !== null || isMissing("postgres"))("on call", () =>
     expect((await api.overview()).nodes.at(-1)?.database).toMatchObject({ up: false });
     await postgres.start();
     await heading("Nothing is wrong");
+  });
+
+  test("a participant that dies before its vote arrives is named until it has rolled back", async () => {
+    await orders.kill();
+    await orders.start(["--fault-kill-after-write", "1"]);
+    await eventually("it answers", () => cluster.caller.reaches("orders"));
+    // Without the library, which would try again.
+    const headers = { "Content-Type": "application/json" };
+    const request = { method: "POST", headers, body: JSON.stringify({ branches: order, timeoutMs: 2_000 }) };
+    const answer = await fetch(`http://${cluster.coordinator.address}/v1/transactions`, request);
+    const { outcome, transaction } = (await answer.json()) as { outcome: string; transaction: string };
+    expect([outcome, await postgres.prepared()]).toEqual(["aborted", [expect.anything()]]);
+    await page.goto(`${api.url}/#/transactions/${transaction}`);
+    await page.getByText("Bring back orders").waitFor();
+    await expectListed(cluster.coordinator.address, transaction, "aborting");
+    await orders.start();
+    await page.getByText("Nothing is left to do").waitFor();
+    await isFine();
   });
 
   test("a paused node is shown as not answering", async () => {

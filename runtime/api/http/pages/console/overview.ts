@@ -77,9 +77,13 @@ function problemCard(
   { kind, title, why, forMs, next, transaction, count, consumer }: ClusterProblem,
   at: number,
 ): ComponentChild {
-  const state = { heuristic: "heuristic", "in-doubt": "in-doubt", "long-open": "active", aborts: "aborted" }[
-    kind as string
-  ];
+  const state = {
+    heuristic: "heuristic",
+    "in-doubt": "in-doubt",
+    database: "in-doubt",
+    "long-open": "active",
+    aborts: "aborted",
+  }[kind as string];
   const links = [
     transaction !== "" && transactionLink(transaction, count === 1 ? "Open the transaction" : "Open the oldest"),
     state !== undefined && count > 1 && h("a", { href: withQuery("#/transactions", { state }) }, "List them"),
@@ -127,7 +131,9 @@ function Decisions({ decisions, unanswered }: ClusterOverview): ComponentChild {
   );
 }
 
-function Stuck({ inDoubt, unanswered }: ClusterOverview): ComponentChild {
+function Stuck({ inDoubt, unanswered, nodes }: ClusterOverview): ComponentChild {
+  const down = nodes.filter(({ database }) => database?.up === false);
+  const unknown = [...unanswered.map(({ node }) => node), ...down.map(({ service }) => `the database of ${service}`)];
   const stuck = [
     ...Map.groupBy(
       inDoubt.filter((each) => each.stuck),
@@ -140,9 +146,9 @@ function Stuck({ inDoubt, unanswered }: ClusterOverview): ComponentChild {
       h(
         "p",
         {},
-        unanswered.length === 0
+        unknown.length === 0
           ? "No transaction is stuck."
-          : "No transaction is stuck at the nodes that answered. The other nodes may have stuck transactions.",
+          : `None is known yet. Rows may be locked where no answer comes from: ${unknown.join(", ")}.`,
       ),
     );
   const rows = stuck.slice(0, MOST_STUCK).map(([transaction, places]) => {
