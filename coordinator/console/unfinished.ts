@@ -4,7 +4,7 @@
  * participant that is down can't list its own prepared branch.
  */
 
-import type { NodeId, TransactionId } from "../../protocols/index.ts";
+import { protocolNamed, type NodeId, type TransactionId } from "../../protocols/index.ts";
 import type { Unfinished } from "../../runtime/server/operator/index.ts";
 import type { Coordinator } from "../coordinator.ts";
 
@@ -43,8 +43,8 @@ export class UnfinishedTransactions {
     for (const { each, nodes } of away.values()) {
       const outcome = engine.outcomes.get(each.transaction)?.closed.outcome ?? "aborted";
       if (outcome === "aborted") yield { ...each, state: "aborting", detail: detailOf(nodes) };
-      // Under the other protocols a commit stays live until each branch has acknowledged it.
-      else if (outcome === "committed" && each.protocol === "2pc-presumed-commit")
+      // A commit that needs acknowledgements stays live until it has them.
+      else if (outcome === "committed" && protocolNamed(each.protocol)?.acknowledgesCommits === false)
         yield { ...each, state: "committing", detail: detailOf(nodes) };
     }
   }
