@@ -223,17 +223,20 @@ async function expectProtocol(protocol: string): Promise<void> {
   assert.match(await run(`${KUBECTL} exec deployment/nemcon -- nemcon tx show ${transaction}`), RegExp(protocol));
 }
 
-await test("orders go on while acceptors are added, and one that has lost its files is replaced", async (context) => {
+await test("orders go on while acceptors are added", async (context) => {
   const events = async (): Promise<void> => {
     await addVolumes();
     await run(page("acceptor-c"));
     await expectProtocol("paxos-commit");
-    await run(`rm -r /var/lib/{one,two,three}/acceptor-c 2>/dev/null || true
-      ${KUBECTL} delete pod nemcon-acceptors-2; ${page("acceptor-d")}`);
-    await expectProtocol("paxos-commit");
-    assert.match(await run(`${KUBECTL} exec deployment/nemcon -- nemcon members`), /acceptor-d/);
   };
   report(context, await ordersDuring(events));
+});
+
+await noOrderFails("the replacement of an acceptor that has lost its files", async () => {
+  await run(`rm -r /var/lib/{one,two,three}/acceptor-c 2>/dev/null || true
+    ${KUBECTL} delete pod nemcon-acceptors-2; ${page("acceptor-d")}`);
+  await expectProtocol("paxos-commit");
+  assert.match(await run(`${KUBECTL} exec deployment/nemcon -- nemcon members`), /acceptor-d/);
 });
 
 await test("orders go on after a restore beside acceptors, and without them again", async (context) => {
