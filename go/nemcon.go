@@ -19,7 +19,7 @@ import (
 )
 
 // Version is the version of this module.
-const Version = "0.27.0"
+const Version = "0.28.0"
 
 // An Option is a setting for [Enlist].
 type Option func(*database)

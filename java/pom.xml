@@ -4,7 +4,7 @@
 
   <groupId>invalid.nemcon</groupId>
   <artifactId>nemcon-spring-boot-starter</artifactId>
-  <version>0.27.0</version>
+  <version>0.28.0</version>
   <name>nemcon for Spring Boot</name>
   <description>Lets a Spring Boot application begin and join nemcon's transactions.</description>
 

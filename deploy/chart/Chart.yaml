@@ -1,7 +1,7 @@
 apiVersion: v2
 name: nemcon
 description: The production set-up of nemcon, which commits transactions across the databases of several services.
-version: 0.27.0
-appVersion: 0.27.0
+version: 0.28.0
+appVersion: 0.28.0
 # A pod pauses before its stop by the action `sleep`.
 kubeVersion: ">= 1.30.0-0"

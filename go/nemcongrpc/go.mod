@@ -4,7 +4,7 @@ go 1.27
 
 require (
 	google.golang.org/grpc v1.86.0
-	nemcon.invalid/nemcon v0.27.0
+	nemcon.invalid/nemcon v0.28.0
 )
 
 require (

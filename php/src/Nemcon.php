@@ -14,7 +14,7 @@ use Nemcon\Laravel\Internal\Transaction;
  */
 final class Nemcon
 {
-    public const VERSION = '0.27.0';
+    public const VERSION = '0.28.0';
 
     private function __construct()
     {

@@ -15,8 +15,8 @@ import { progresses, type Server } from "../support/processes/processes.ts";
 const TABLE = "CREATE TABLE entry (number INTEGER NOT NULL)";
 /** Ends a test that hangs, and bounds no time. */
 const LONG_MS = 3_600_000;
-/** The commit of 0.26.0. */
-const RELEASE_BEFORE = "b365048d";
+/** The commit of 0.27.0. */
+const RELEASE_BEFORE = "8f1035dc";
 const today = await releaseOf(null);
 
 async function clusterOf(layout: Omit<Layout, "directory">): Promise<ReleaseCluster> {

@@ -1,5 +1,5 @@
 # frozen_string_literal: true
 
 module Nemcon
-  VERSION = "0.27.0"
+  VERSION = "0.28.0"
 end

@@ -24,7 +24,7 @@ final class IncomingCall {
 
   private static final AtomicLong MINUTE_OF_WARNING = new AtomicLong();
   private static final Log LOG = LogFactory.getLog(IncomingCall.class);
-  private static final String LIBRARY = "nemcon-spring-boot-starter/0.27.0";
+  private static final String LIBRARY = "nemcon-spring-boot-starter/0.28.0";
   private static final Pattern TRANSACTION_CONTEXT =
       Pattern.compile("[0-9a-f]{32}|unproxied|readonly");
 
