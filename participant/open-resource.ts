@@ -305,7 +305,7 @@ function externalDatabase(
         `The database had confirmed the commit of ${id} and lists it as prepared again, as after a restore or a failover. It is committed again.`,
       ),
     listLost: (copy) => logLostCommits({ ...past, log: host.log }, copy),
-    onAccepted: (refusedAt, copy) => journal.acceptCopy(refusedAt, receiptsOfCopy(past, copy)),
+    onAccepted: (refusedAt, copy) => journal.acceptCopy(refusedAt, copy.sequence ?? 0, receiptsOfCopy(past, copy)),
     onMisconfigured,
   });
   return { database, earlier };

@@ -42,7 +42,7 @@ interface Taking {
 /** The homes of a consumer whose receipts have agreed, each with its node, which a restore renames. */
 interface Agreement {
   readonly untilMs: number;
-  readonly homes: ReadonlyMap<string, NodeId>;
+  readonly homes: Map<string, NodeId>;
 }
 
 /** How often the receipts of a consumer that reads are compared. Each of its batches compares them too. */
@@ -83,23 +83,28 @@ export class Receipts {
 
   /** To be called before a commit, when all homes are known. @returns null: it has taken no messages */
   beforeCommit(transaction: string): Promise<void> | null {
-    const { openTransactions, engine } = this.options.coordinator;
+    const { openTransactions } = this.options.coordinator;
     const open = openTransactions.get(transaction);
     const taking = open && this.takings.get(open);
     if (open === undefined || taking === undefined || openTransactions.isBusy(open)) return taking?.kept ?? null;
-    const worked = [...open.branches].filter(([node, { answered }]) => answered > (taking.takes.get(node) ?? 0));
-    const receipts = taking.batches.flatMap((batch) => {
-      const usual = [...(this.agreements.get(nameOf(batch))?.homes.keys() ?? [])];
-      // A batch without any work would be a gap in the receipts of its consumer's only home.
-      const homes =
-        worked.length === 0 && usual.length === 1 ? usual : worked.map(([node]) => engine.services.serviceOf(node));
-      return homes.map((home) => ({ batch, home }));
-    });
-    return (taking.kept ??= this.keepAll(
-      open,
-      receipts,
-      worked.length > 1 || taking.batches.length > 1 ? "shared" : "alone",
-    ));
+    return (taking.kept ??= this.keepAtHomes(open, taking));
+  }
+
+  private async keepAtHomes(open: OpenTransaction, { batches, takes }: Taking): Promise<void> {
+    const { services } = this.options.coordinator.engine;
+    const worked = [...open.branches].flatMap(([node, { answered }]) =>
+      answered > (takes.get(node) ?? 0) ? services.serviceOf(node) : [],
+    );
+    const receipts = [];
+    for (const batch of batches)
+      for (const home of worked.length > 0 ? worked : await this.onlyHomeOf(batch)) receipts.push({ batch, home });
+    await this.keepAll(open, receipts, worked.length > 1 || batches.length > 1 ? "shared" : "alone");
+  }
+
+  /** A batch without any work would be a gap in the receipts of its consumer's only home. */
+  private async onlyHomeOf(consumer: ConsumerAt): Promise<string[]> {
+    const { homes } = this.agreements.get(nameOf(consumer)) ?? (await this.look(consumer));
+    return homes.size === 1 ? [...homes.keys()] : [];
   }
 
   /** Never rejects: it aborts the transaction instead. */
@@ -112,8 +117,8 @@ export class Receipts {
       try {
         const name = nameOf(batch);
         const noted = await this.exchange(open.id, batch, home, batch.after < batch.through ? "note" : null, effects);
-        if (noted.kind !== "done" || this.agreements.get(name)?.homes.has(home) !== true) this.agreements.delete(name);
-        if (noted.kind !== "done") return;
+        if (noted.kind !== "done") return void this.agreements.delete(name);
+        this.agreements.get(name)?.homes.set(home, this.options.coordinator.engine.services.nodeOf(home));
       } catch (thrown) {
         // A participant of 0.27.0 can't read the operation, and its branch goes on.
         if (NemconError.is(thrown, "OPERATION_FAILED") && thrown.details["abortReason"] === "STATEMENT_FAILED")
@@ -146,9 +151,11 @@ export class Receipts {
       this.options.coordinator.interactive.execute(transaction, at, packWork([operation]), WORK_MS, false, "");
     const kept = await run(home, { ...receipt, act: "keep", other: participant, found: 0 });
     if (kept.kind !== "done" || act === null) return kept;
-    const [found, isProven] = unpackResults(kept.result)[0]?.rows[0] ?? [];
-    const unproven = act === "settle" && isProven !== 1n && ({ effects: "unproven" } as const);
-    return run(participant, { ...receipt, act, other: home, found: Number(found), ...unproven });
+    const [found, isProven, sends] = unpackResults(kept.result)[0]?.rows[0] ?? [];
+    // A second run would send its messages again, and their consumers would not know them.
+    const noted = effects === "alone" && sends === 1n ? "shared" : effects;
+    const told = act === "note" ? noted : isProven === 1n ? effects : "unproven";
+    return run(participant, { ...receipt, act, other: home, found: Number(found), effects: told });
   }
 
   /**

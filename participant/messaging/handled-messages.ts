@@ -9,10 +9,10 @@ import type { Deliveries } from "./deliveries.ts";
 import type { StoreLimits } from "./store-limits.ts";
 
 export interface HandledMessagesOptions {
-  readonly tables: Pick<SqliteResource["tables"], "topics">;
+  readonly tables: Pick<SqliteResource["tables"], "topics" | "ageMs" | "rewoundAtMs">;
   readonly deliveries: Pick<Deliveries, "drainAdvancedTopics" | "takenByAll">;
   readonly limits: Pick<StoreLimits, "needsSpace" | "noteNothingToDelete">;
-  readonly clock: Pick<Clock, "calendarMs" | "nowMs">;
+  readonly clock: Pick<Clock, "calendarMs">;
   /** How long after its commit a message is kept, in milliseconds. Default: a day. */
   readonly messageKeepMs?: number | undefined;
 }
@@ -36,27 +36,20 @@ export class HandledMessages {
   /** The topics whose entry there may be outdated. */
   private readonly changed = new Set<string>();
 
-  private pausedUntilMs = Number.NEGATIVE_INFINITY;
-
   constructor(options: HandledMessagesOptions) {
     this.options = options;
     this.keepMs = options.messageKeepMs ?? DAY_MS;
   }
 
-  /** A transaction may take a consumer back to messages that it has found kept. */
-  pause(): void {
-    this.pausedUntilMs = this.options.clock.nowMs() + REWIND_MS;
-  }
-
   /** @returns what may be deleted now; null: nothing */
   next(): Deletion | null {
-    const { deliveries, limits, clock } = this.options;
+    const { tables, deliveries, limits, clock } = this.options;
     for (const topic of this.changed.union(deliveries.drainAdvancedTopics())) this.look(topic);
     this.changed.clear();
     const { topic, atMs } = this.oldest();
     if (topic === null) limits.noteNothingToDelete();
     const untilMs = limits.needsSpace ? Number.POSITIVE_INFINITY : clock.calendarMs() - this.keepMs;
-    if (topic === null || atMs > untilMs || clock.nowMs() < this.pausedUntilMs) return null;
+    if (topic === null || atMs > untilMs || tables.ageMs < tables.rewoundAtMs + REWIND_MS) return null;
     this.changed.add(topic);
     return { topic, through: deliveries.takenByAll(topic), untilMs };
   }

@@ -18,7 +18,7 @@ import { LeaseQueue } from "./lease-queue.ts";
 import type { SqliteResource } from "../resources/sqlite/index.ts";
 import type { SqliteResourceOptions } from "../resources/sqlite/options.ts";
 import { StoreLimits, type StoreLimitsOptions } from "./store-limits.ts";
-import { receiptsIn, type ResolvedWork } from "../tables/index.ts";
+import { receiptsIn } from "../tables/index.ts";
 import { Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
 export interface MessagingOptions
@@ -41,7 +41,6 @@ interface Parts {
   readonly deliveries: Deliveries;
   readonly leases: LeaseQueue;
   readonly limits: StoreLimits;
-  readonly handled: HandledMessages;
   readonly upkeep: Upkeep;
 }
 
@@ -56,7 +55,6 @@ export class Messaging {
     this.hooks = {
       nowMs: () => options.clock.nowMs(),
       fullStore: (work, undecided) => {
-        if (work.operations.some(mayRewind)) this.parts?.handled.pause();
         const why = this.parts?.limits.refusal(work, undecided) ?? null;
         if (why !== null) this.parts?.upkeep.makeRoom();
         return why;
@@ -77,7 +75,7 @@ export class Messaging {
     const leases = new LeaseQueue({ ...this.options, tables });
     const handled = new HandledMessages({ ...this.options, tables, deliveries, limits: storeLimits });
     const upkeep = new Upkeep({ ...this.options, journal, tables, deliveries, handled });
-    this.parts = { tables, deliveries, leases, limits: storeLimits, handled, upkeep };
+    this.parts = { tables, deliveries, leases, limits: storeLimits, upkeep };
   }
 
   get deliveries(): Deliveries {
@@ -146,8 +144,4 @@ export class Messaging {
     this.parts?.upkeep.close();
     this.parts = null;
   }
-}
-
-function mayRewind(operation: ResolvedWork["operations"][number]): boolean {
-  return operation.kind === "rewind" || (operation.kind === "receipt" && operation.act === "settle");
 }

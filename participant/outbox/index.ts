@@ -3,10 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ParticipantConfig } from "../../runtime/host/config/index.ts";
 import type { NodeHost } from "../../runtime/server/index.ts";
-import { databaseKindOf, idIn } from "../../runtime/base/values/index.ts";
+import { databaseKindOf } from "../../runtime/base/values/index.ts";
 import { linkedCoordinators, type OpenResource } from "../open-resource.ts";
 import type { DefinedOperations } from "../operations/defined-operations.ts";
-import { hasInbox } from "../tables/index.ts";
+import { isRepeatable } from "../tables/index.ts";
 import { OutboxMover } from "./mover.ts";
 import { OwnSubmits } from "./own-submits.ts";
 import { OutboxRestores } from "./restores.ts";
@@ -40,9 +40,7 @@ export function openOutbox(
       statements.length === 0
         ? submits.commit(operations)
         : defined.lend(statements, (lent) => submits.commit([lent, ...operations])),
-    isRepeatable: ({ topic, body }) =>
-      idIn(JSON.parse(body)) !== undefined &&
-      resource.tables.consumers(topic).every((consumer) => hasInbox(resource.tables, consumer)),
+    isRepeatable: (message) => isRepeatable(resource.tables, message),
     isUp: () => outage() === null,
     replacements: () => server?.replacements ?? 0,
     nowMs: () => performance.now(),

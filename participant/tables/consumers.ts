@@ -21,7 +21,7 @@ import {
   type TakeOperation,
 } from "../../runtime/base/values/index.ts";
 import { DONE, rowOf, type LockedRows, type RefusedOperation } from "./locked-rows.ts";
-import { receiptsPlace } from "./receipt-rows.ts";
+import { receiptKey, receiptsIn, receiptsPlace, rewoundKey } from "./receipt-rows.ts";
 import type { KeyOf, ParkedKeys, StoredTables, ValuesOf } from "./tables.ts";
 import { laneOf } from "./topics.ts";
 
@@ -82,8 +82,10 @@ export class ConsumerWork {
     if (state !== "done") {
       const again = state === "again" ? 1 : 2;
       this.rows.put("parked", key, { ...known, reason: state === "failed" ? reason : known.reason, again });
-    } else if (this.isPassed(key, known.key)) this.rows.put("parked", key, null);
-    else {
+    } else if (this.isPassed(key, known.key)) {
+      this.rows.put("parked", key, null);
+      this.noteSettled(key, known.key);
+    } else {
       const detail = `The message ${position} of ${topic} stays parked until ${consumer} has handled or parked the messages before it. Drop it then.`;
       return { reason: "STATEMENT_REFUSED", detail };
     }
@@ -111,13 +113,28 @@ export class ConsumerWork {
   /** Moves a cursor that is outside these positions to the nearer one. */
   moveWithin(lane: ConsumerLane, least: number, most: number): void {
     const { position } = this.lockCursor(lane);
+    if (position > most) this.rows.view.noteRewind();
     if (position < least || position > most) this.moveCursor(lane, position < least ? least : most);
+  }
+
+  /** A message that is parked no more would come again, so a home without an inbox can't go back to before it. */
+  private noteSettled({ topic, consumer, position }: KeyOf<"parked">, key: string): void {
+    const { view } = this.rows;
+    const of = { sender: "", topic, consumer };
+    const own = laneOf({ key, position }, view.get("consumers", { topic, consumer })?.lanes ?? 1);
+    for (const { home, lane, position: inbox } of receiptsIn(view, of, "inbox")) {
+      const needed = receiptKey(of, home, lane, "needed");
+      if (inbox === 0 && lane === own && (view.get("fences", needed)?.token ?? 0) < position)
+        this.rows.put("fences", needed, { token: position });
+    }
   }
 
   /** An operator has chosen where the consumer goes on, whatever the receipts of its homes say. */
   private dropNotes(consumer: KeyOf<"consumers">): void {
     const at = receiptsPlace({ sender: "", ...consumer });
     for (const { lock } of this.rows.view.fencesAt(at)) this.rows.put("fences", { at, lock }, null);
+    const { lastLostNumber: token } = this.rows.view;
+    if (token > 0) this.rows.put("fences", rewoundKey(consumer), { token });
   }
 
   /** Cursors that are further on stay, so this may be repeated, and does not make an effect happen once. */

@@ -19,8 +19,15 @@ export { MessageOrder, type OrderKey, type Release } from "./order.ts";
 export { isBehindParked, parkedAhead } from "./consumers.ts";
 export type { RefusedOperation, RowLock } from "./locked-rows.ts";
 export { lockOfKey, refusedMessage, usedKey } from "./operations.ts";
-export { hasInbox, receiptsIn } from "./receipts.ts";
-export { RECEIPT_ROWS, receiptsBefore, RESTORED_WITH_DATA, UNKNOWN_POSITION } from "./receipt-rows.ts";
+export {
+  DELIVERED,
+  isRepeatable,
+  RECEIPT_ROWS,
+  receiptsBefore,
+  receiptsIn,
+  RESTORED_WITH_DATA,
+  UNKNOWN_POSITION,
+} from "./receipt-rows.ts";
 export {
   columnsOf,
   definitionsOf,

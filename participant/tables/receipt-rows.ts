@@ -3,8 +3,8 @@
  * is. So they need no new format of tables or votes, and a participant can go back to a release that ignores them.
  */
 
-import type { ReceiptsRequest } from "../../runtime/base/values/index.ts";
-import type { KeyOf, TableChange } from "./tables.ts";
+import { idIn, MESSAGE_ID, type Receipt, type ReceiptsRequest } from "../../runtime/base/values/index.ts";
+import type { KeyOf, NewMessage, StoredTables, TableChange } from "./tables.ts";
 
 export type ReceiptField = "position" | "before" | "back" | "needed" | "resume" | "inbox";
 
@@ -13,6 +13,13 @@ const RECEIPTS = "nemcon-receipts ";
 
 /** This row says that the receipts have come from one backup with the data. On a database server, each has the field `back`. */
 export const RESTORED_WITH_DATA = { at: "nemcon-database", lock: "restored" };
+
+/** These two rows have the `lastLostNumber` of a restore after which an operator has asked for repeats: of all, or of one consumer. */
+export const DELIVERED = { at: "nemcon-database", lock: "delivered" };
+
+export function rewoundKey({ topic, consumer }: KeyOf<"consumers">): KeyOf<"fences"> {
+  return { at: "nemcon-rewound", lock: JSON.stringify([topic, consumer]) };
+}
 
 /** The receipt of a home that has gone back, and does not know how far. */
 export const UNKNOWN_POSITION = Number.MAX_SAFE_INTEGER;
@@ -24,6 +31,30 @@ export function receiptsPlace({ sender, topic, consumer }: ReceiptsRequest): str
 /** @param home empty in a home's own rows */
 export function receiptKey(of: ReceiptsRequest, home: string, lane: number, field: ReceiptField): KeyOf<"fences"> {
   return { at: receiptsPlace(of), lock: JSON.stringify([home, lane, field]) };
+}
+
+type Fences = Pick<StoredTables, "fencesAt">;
+
+export function receiptsIn(tables: Fences, request: ReceiptsRequest, wanted: ReceiptField = "position"): Receipt[] {
+  return tables.fencesAt(receiptsPlace(request)).flatMap(({ lock, token }) => {
+    const [home, lane, field] = JSON.parse(lock) as [string, number, ReceiptField];
+    return field === wanted ? { home, lane, position: token } : [];
+  });
+}
+
+/** Whether a sender's notes say that its consumer knows repeats. */
+function hasInbox(tables: Fences, consumer: KeyOf<"consumers">): boolean {
+  const flags = receiptsIn(tables, { sender: "", ...consumer }, "inbox");
+  return flags.length > 0 && flags.every(({ position }) => position === 1);
+}
+
+/** Whether all consumers would know a message if they have had it before. */
+export function isRepeatable(
+  tables: Pick<StoredTables, "fencesAt" | "consumers">,
+  { topic, body }: NewMessage,
+): boolean {
+  const isNamed = body.includes(MESSAGE_ID) && idIn(JSON.parse(body)) !== undefined;
+  return isNamed && tables.consumers(topic).every((consumer) => hasInbox(tables, consumer));
 }
 
 /** The receipts that a home has had before a branch with these changes. */

@@ -13,14 +13,20 @@ import {
   RETRIES_LANE,
   type ConsumerLane,
   type OperationResult,
-  type Receipt,
   type ReceiptOperation,
-  type ReceiptsRequest,
 } from "../../runtime/base/values/index.ts";
 import { ConsumerWork } from "./consumers.ts";
 import { DONE, rowOf, type LockedRows, type RefusedOperation } from "./locked-rows.ts";
-import { receiptKey, receiptsPlace, RESTORED_WITH_DATA, UNKNOWN_POSITION, type ReceiptField } from "./receipt-rows.ts";
-import type { KeyOf, StoredTables } from "./tables.ts";
+import {
+  DELIVERED,
+  isRepeatable,
+  receiptKey,
+  RESTORED_WITH_DATA,
+  rewoundKey,
+  UNKNOWN_POSITION,
+  type ReceiptField,
+} from "./receipt-rows.ts";
+import type { KeyOf } from "./tables.ts";
 
 /** What the sender has noted of one lane and one home. Under `RETRIES_LANE`, `position` counts transactions. */
 interface Note {
@@ -32,21 +38,6 @@ interface Note {
   readonly resume: number;
   /** 1: the home knows repeats. */
   readonly inbox: number;
-}
-
-type Fences = Pick<StoredTables, "fencesAt">;
-
-export function receiptsIn(tables: Fences, request: ReceiptsRequest, wanted: ReceiptField = "position"): Receipt[] {
-  return tables.fencesAt(receiptsPlace(request)).flatMap(({ lock, token }) => {
-    const [home, lane, field] = JSON.parse(lock) as [string, number, ReceiptField];
-    return field === wanted ? { home, lane, position: token } : [];
-  });
-}
-
-/** Whether a sender's notes say that its consumer knows repeats. */
-export function hasInbox(tables: Fences, consumer: KeyOf<"consumers">): boolean {
-  const flags = receiptsIn(tables, { sender: "", ...consumer }, "inbox");
-  return flags.length > 0 && flags.every(({ position }) => position === 1);
 }
 
 export class ReceiptWork {
@@ -66,6 +57,10 @@ export class ReceiptWork {
       (field) => this.rows.view.get("fences", this.keyOf(field))?.token,
     );
     const note = position === null ? null : { position, needed, resume, inbox };
+    if (note === null && act === "note" && this.isHandledSinceBackup()) {
+      const detail = `${other} has handled ${topic} up to ${found}, after the backup from which ${this.rows.view.service} was restored. Check that it has this message's effect, and drop or skip the message.`;
+      return { reason: "STATEMENT_REFUSED", detail };
+    }
     if (note === null || note.position === found) return act === "note" ? this.note(note) : DONE;
     if (act === "settle")
       return found > note.position && found !== UNKNOWN_POSITION ? this.follow(note) : this.goBack(note);
@@ -80,7 +75,28 @@ export class ReceiptWork {
     const { view } = this.rows;
     const isProven =
       view.get("fences", RESTORED_WITH_DATA) !== null || view.get("fences", this.keyOf("back"))?.token === found;
-    return rowOf({ found: BigInt(found), proven: BigInt(isProven) });
+    const sends = view.changes.some((each) => each.table === "messages" && !isRepeatable(view, each.message));
+    return rowOf({ found: BigInt(found), proven: BigInt(isProven), sends: BigInt(sends) });
+  }
+
+  /** Whether a restored sender gives a home messages again, and has no note since it knew no such home then. */
+  private isHandledSinceBackup(): boolean {
+    const { lane, found, effects } = this.operation;
+    const { view } = this.rows;
+    if (effects === "inbox" || lane === RETRIES_LANE || found > view.lastLostNumber) return false;
+    const isWanted = [DELIVERED, rewoundKey(this.operation)].some(
+      (key) => view.get("fences", key)?.token === view.lastLostNumber,
+    );
+    return !isWanted && this.firstOfBatch() <= found;
+  }
+
+  private firstOfBatch(): number {
+    const { lane, after, through } = this.operation;
+    const [own] = lane === ALL_LANES ? [] : this.lanes();
+    return Math.min(
+      this.rows.view.nextInLane(own ?? { ...this.operation, lane: 0, lanes: 1 }, after) ?? through,
+      through,
+    );
   }
 
   private note(before: Note | null): OperationResult {
@@ -88,53 +104,59 @@ export class ReceiptWork {
     const inbox = effects === "inbox" ? 1 : 0;
     const position = this.after(found);
     if (lane === RETRIES_LANE || effects === "shared") this.put({ position, needed: position, resume: through, inbox });
-    else if (before !== null && this.isAllParked(before.position, after)) this.put({ position, inbox });
-    else this.put({ position, needed: Math.min(found, after), resume: after, inbox });
+    else if (before !== null && this.isAllParked(before.position, after))
+      this.put({ position, resume: Math.min(before.resume, this.firstOfBatch() - 1), inbox });
+    else {
+      // Earlier messages may have been handled without receipts, so a home needs one.
+      const needed = after === 0 ? 0 : Math.max(1, Math.min(found, after));
+      this.put({ position, needed, resume: this.firstOfBatch() - 1, inbox });
+    }
     return DONE;
   }
 
   /** The sender has gone back, or the home has got a newer copy after an older one. */
   private follow(note: Note): OperationResult {
     const { lane, found, topic } = this.operation;
-    if (note.inbox === 1 || lane === RETRIES_LANE) this.rows.put("fences", this.keyOf("position"), null);
-    else {
-      const position = Math.min(found, this.rows.view.last(topic));
-      for (const each of this.lanes()) new ConsumerWork(this.rows).moveWithin(each, position, Number.POSITIVE_INFINITY);
-      this.put({ position: found });
-    }
+    const position = Math.min(found, this.rows.view.last(topic));
+    for (const each of note.inbox === 1 || lane === RETRIES_LANE ? [] : this.lanes())
+      new ConsumerWork(this.rows).moveWithin(each, position, Number.POSITIVE_INFINITY);
+    this.put({ position: found });
     return DONE;
   }
 
   private goBack(note: Note): OperationResult | RefusedOperation {
     const { lane, found, topic } = this.operation;
     const { view } = this.rows;
+    const stop = this.stop.bind(this, note);
     const first = view.nextInLane({ ...this.operation, lane: 0, lanes: 1 }, 0) ?? view.last(topic) + 1;
     if (found === UNKNOWN_POSITION)
-      return this.stop("an unknown number of messages", "Its journal does not reach back far enough.", first);
+      return stop("an unknown number of messages", "Its participant's journal does not tell which.", first);
     if (lane === RETRIES_LANE)
-      return this.stop(
+      return stop(
         `parked messages that were retried, the last one at ${note.resume}`,
         "They are parked no more.",
+        null,
+      );
+    if (found === 0 && note.needed > 0)
+      return stop(
+        `all messages${this.laneText()} since its backup, up to ${note.position}`,
+        "It has no receipt that tells the first one.",
         null,
       );
     const target = found >= note.needed ? Math.max(found, note.resume) : found;
     const lacking = `the messages ${target + 1} to ${note.position}${this.laneText()}`;
     if (note.inbox === 0 && this.operation.effects === "unproven")
-      return this.stop(
-        `the receipts of ${lacking}`,
-        "Its data may still have their effects.",
-        Math.max(first, target + 1),
-      );
+      return stop(`the receipts of ${lacking}`, "Its data may still have their effects.", Math.max(first, target + 1));
     if (first > target + 1) {
       const gone = `Those from ${target + 1} to ${Math.min(first - 1, note.position)} are no longer kept (messages.keepMs).`;
-      return this.stop(lacking, gone, first);
+      return stop(lacking, gone, first);
     }
     const isPlain = (each: ConsumerLane): boolean =>
       found >= note.needed && this.isAllParked(note.position, new ConsumerWork(this.rows).lockCursor(each).position);
     if (note.inbox === 0 && !this.lanes().every(isPlain))
-      return this.stop(
+      return stop(
         lacking,
-        "Since then, some messages were skipped, or have had effects at other participants, which a second delivery would repeat.",
+        "Since then, some messages were skipped, dropped or retried, or have had effects at other participants or sent messages, which a second delivery would repeat.",
         target + 1,
       );
     for (const each of this.lanes()) new ConsumerWork(this.rows).moveWithin(each, 0, target);
@@ -143,12 +165,18 @@ export class ReceiptWork {
   }
 
   /** @param from the position from which messages can come again; null: none is known */
-  private stop(lacking: string, why: string, from: number | null): RefusedOperation {
+  private stop({ inbox }: Note, lacking: string, why: string, from: number | null): RefusedOperation {
     const { other, topic, consumer } = this.operation;
     const rewind = command("messages", topic, "--at", this.rows.view.service, "--as", consumer, "--rewind");
-    const again = from === null ? "" : `${from} to deliver from there again, or with `;
-    const detail = `${other} has gone back, and lacks ${lacking}. ${why} Run ${rewind} with ${again}now to go on without them.`;
-    return { reason: "STATEMENT_REFUSED", detail };
+    const again = `${from ?? "a position or a time"} to deliver from there again`;
+    const ways =
+      inbox === 0 && this.laneText() !== ""
+        ? "now to go on without them. A position would also repeat the messages of the other lanes"
+        : `${again}, or with now to go on without them`;
+    return {
+      reason: "STATEMENT_REFUSED",
+      detail: `${other} has gone back, and lacks ${lacking}. ${why} Run ${rewind} with ${ways}.`,
+    };
   }
 
   /** The receipt that follows one. */

@@ -94,6 +94,10 @@ export interface StoredTables {
   /** The same among the messages that the consumer has parked. */
   nextParked(lane: ConsumerLane, after: number): number | null;
   parkedKeys(consumer: KeyOf<"consumers">): ParkedKeys;
+  /** The consumers of a topic. */
+  consumers(topic: string): readonly KeyOf<"consumers">[];
+  /** A branch takes a consumer back to messages that it has found kept, so none is to be deleted for a while. */
+  noteRewind(): void;
   /** The committed fences with this value of `at`. */
   fencesAt(at: string): readonly { readonly lock: string; readonly token: number }[];
   /** How long this participant has run, in milliseconds, over all its starts. A crash may lose the last of it. */
@@ -143,6 +147,14 @@ export class BranchView implements StoredTables {
 
   last(topic: string): number {
     return this.stored.last(topic);
+  }
+
+  consumers(topic: string): readonly KeyOf<"consumers">[] {
+    return this.stored.consumers(topic);
+  }
+
+  noteRewind(): void {
+    this.stored.noteRewind();
   }
 
   fencesAt(at: string): ReturnType<StoredTables["fencesAt"]> {

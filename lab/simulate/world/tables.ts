@@ -72,6 +72,8 @@ export function storedTables(tables: SimulatedTables, ageMs: number, service: st
     get: (table, key) => rowIn(tables, table, key),
     // Only a coordinator's service sends receipts, and the simulator's clients enter below it.
     fencesAt: () => [],
+    consumers: () => [],
+    noteRewind: () => undefined,
     ...messagesIn(() => tables),
     last: (topic) => tables.topics.get(topic)?.last ?? 0,
   };

@@ -73,16 +73,25 @@ export class JournalTables {
     return this.own.get("fences", ACCEPTED)?.token ?? 0;
   }
 
-  /** Resolves when it is durable. @param receipts null: all become unknown */
-  async acceptCopy(refusedAt: number, receipts: readonly EarlierReceipt[] | null): Promise<void> {
+  /**
+   * Resolves when it is durable.
+   *
+   * @param copiedAt the journal's row up to which the copy has all commits
+   * @param receipts null: all become unknown
+   */
+  async acceptCopy(refusedAt: number, copiedAt: number, receipts: readonly EarlierReceipt[] | null): Promise<void> {
     const { database } = this.journal;
     const put = database.prepare("INSERT OR REPLACE INTO nemcon_fences (at, lock, token) VALUES (?, ?, ?)");
-    const all = `UPDATE nemcon_fences SET token = ${UNKNOWN_POSITION}
+    const forget = `UPDATE nemcon_fences SET token = ${UNKNOWN_POSITION}
       WHERE (at, lock) IN (SELECT at, lock FROM ${RECEIPT_ROWS} WHERE home = '' AND field = 'position')`;
+    // The votes since an earlier acceptance have followed that copy, and this one may have what they have repeated.
+    const isOfOtherPast = copiedAt < this.lastAccepted;
     this.journal.transact(() => {
-      if (receipts === null) database.exec(all);
       for (const { row, back, position } of receipts ?? [])
         for (const { at, lock } of [row, back]) put.run(at, lock, position);
+      if (receipts === null) database.exec(forget);
+      else if (isOfOtherPast)
+        database.exec(`${forget} AND at NOT IN (SELECT at FROM ${RECEIPT_ROWS} WHERE field = 'inbox')`);
       put.run(ACCEPTED.at, ACCEPTED.lock, refusedAt);
       return { entries: [], force: true };
     });

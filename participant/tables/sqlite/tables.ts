@@ -65,6 +65,8 @@ const AGE_MS = 1_000;
 export class SqliteTables implements StoredTables {
   readonly service: string;
   lastLostNumber = 0;
+  /** The age at the last `noteRewind`. */
+  rewoundAtMs = Number.NEGATIVE_INFINITY;
   private readonly database: Database.Database;
   readonly topics: SqliteTopics;
   readonly keys: SqliteKeys;
@@ -78,6 +80,7 @@ export class SqliteTables implements StoredTables {
   private savedAgeMs = 0;
   private consumersOf: Database.Statement<[topic: string], KeyOf<"consumers">> | null = null;
   private firstParked: Database.Statement<unknown[], number> | null = null;
+  private fences: Database.Statement<[at: string], { lock: string; token: number }> | null = null;
   private saveAgeNow: Database.Statement<[age: number]> | null = null;
 
   /** @param nowMs a monotonic clock, in milliseconds @param service the name by which clients know this participant */
@@ -167,8 +170,12 @@ export class SqliteTables implements StoredTables {
   }
 
   fencesAt(at: string): ReturnType<StoredTables["fencesAt"]> {
-    const sql = "SELECT lock, token FROM main.nemcon_fences WHERE at = ?";
-    return this.database.prepare<[string], { lock: string; token: number }>(sql).all(at);
+    this.fences ??= this.database.prepare("SELECT lock, token FROM main.nemcon_fences WHERE at = ?");
+    return this.fences.all(at);
+  }
+
+  noteRewind(): void {
+    this.rewoundAtMs = this.ageMs;
   }
 
   /** A page of the messages that consumers could not handle. @param consumer empty: of all consumers */

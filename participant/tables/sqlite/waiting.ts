@@ -2,7 +2,7 @@
 
 import type Database from "better-sqlite3";
 import { MESSAGE_ID, RETRIES_LANE } from "../../../runtime/base/values/index.ts";
-import { RECEIPT_ROWS, RESTORED_WITH_DATA, UNKNOWN_POSITION } from "../index.ts";
+import { DELIVERED, RECEIPT_ROWS, RESTORED_WITH_DATA, UNKNOWN_POSITION } from "../index.ts";
 
 /** park: those that might take effect twice wait until an operator retries them. deliver: consumers get them all. */
 export type WaitingChoice = "park" | "deliver";
@@ -62,6 +62,8 @@ const PARK = [
     SELECT topic, consumer, slot % lanes, max(position), 0 ${UNTAKEN} ${OF_CONSUMER} GROUP BY 1, 2, 3`,
 ];
 
+const PUT_FENCE = "INSERT OR REPLACE INTO main.nemcon_fences (at, lock, token) VALUES (?, ?, ?)";
+
 type Count = Pick<WaitingMessages, "topic" | "consumer" | "count">;
 
 function countsIn(database: Database.Database, copy: RestoredCopy): (Count & { readonly harmless: number })[] {
@@ -100,11 +102,12 @@ export function countKept(database: Database.Database): Count[] {
 
 /** Inside the transaction of the restore, after its branches were applied. */
 export function settleWaiting(database: Database.Database, choice: WaitingChoice, copy: RestoredCopy): void {
-  // Without its notes, the sender does not follow the consumers' receipts past these messages.
-  if (choice === "deliver")
-    database.exec(
-      `DELETE FROM main.nemcon_fences WHERE (at, lock) IN (SELECT at, lock FROM ${RECEIPT_ROWS} WHERE sender = '')`,
-    );
+  if (choice === "deliver") {
+    // Without its notes, the sender does not follow the consumers' receipts past these messages.
+    database.exec(`DELETE FROM main.nemcon_fences WHERE at IN
+      (SELECT at FROM ${RECEIPT_ROWS} WHERE sender = '' AND field = 'inbox' AND token = 0)`);
+    database.prepare(PUT_FENCE).run(DELIVERED.at, DELIVERED.lock, copy.lastLost);
+  }
   for (const { topic, consumer, isParked } of countWaiting(database, choice, copy))
     if (isParked) for (const sql of PARK) database.prepare(`${CONSUMERS} ${sql}`).run({ ...copy, topic, consumer });
 }
@@ -115,8 +118,7 @@ export function proveReceipts(database: Database.Database, isWhole: boolean): vo
   database.exec(
     `DELETE FROM main.nemcon_fences WHERE (at, lock) IN (SELECT at, lock FROM ${RECEIPT_ROWS} WHERE field = 'back')`,
   );
-  if (isWhole)
-    database.prepare("INSERT OR REPLACE INTO main.nemcon_fences (at, lock, token) VALUES (?, ?, 1)").run(at, lock);
+  if (isWhole) database.prepare(PUT_FENCE).run(at, lock, 1);
 }
 
 /** Early releases have none of these tables, and a schema tool may have dropped some. */

@@ -41,7 +41,9 @@ async function open(seed = 1) {
       const all = { at: "shop", as: "c", signal: stop.signal, onNotice: () => {}, onFailure: () => {}, ...options };
       const ended = client.consume<number>("t", all, async (messages, tx) => {
         for (const { body } of messages)
-          for (const home of homesOf(body)) await tx.on(home).sql("INSERT INTO effect VALUES (?)", [body]);
+          for (const home of homesOf(body))
+            if (home === "reply") await tx.on("bank").send("replies", body);
+            else await tx.on(home).sql("INSERT INTO effect VALUES (?)", [body]);
       });
       return { ended: ended.catch((thrown: unknown) => thrown) };
     },
@@ -104,6 +106,15 @@ test("a batch without work leaves no gap, and a message is not repeated where it
     message: expect.stringContaining("bank has gone back, and lacks the messages 2 to 5."),
   });
   expect([effects("bank"), effects("stock")]).toEqual([[1], [5]]);
+});
+
+test("a handler that has sent a message without an id does not run again", async () => {
+  const { cluster, send, consume, backUp } = await open();
+  const { ended } = consume(() => ["bank", "reply"]);
+  const goBack = backUp("bank");
+  await send(2).then(() => cluster.run(500));
+  goBack();
+  expect(await cluster.until(ended)).toMatchObject({ reason: "CONSUMER_STOPPED" });
 });
 
 test("a home that has lost only its receipts gets no message twice", async () => {

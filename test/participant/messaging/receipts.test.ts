@@ -1,7 +1,7 @@
 /** What a sender does when a home's receipt differs from its note. */
 
 import { expect, onTestFinished, test } from "vitest";
-import { hasInbox, UNKNOWN_POSITION } from "../../../participant/tables/index.ts";
+import { UNKNOWN_POSITION } from "../../../participant/tables/index.ts";
 import {
   ALL_LANES,
   RETRIES_LANE,
@@ -66,7 +66,11 @@ test.each<[string, number, unknown]>([
   ["alone 3, alone 6", 6, 6],
   ["alone 3, alone 6", 3, 3],
   ["alone 3, alone 6", 0, 0],
-  ["skip 2, alone 3, alone 6", 0, 2],
+  ["skip 2, alone 3, alone 6", 3, 3],
+  ["skip 2, alone 3, alone 6", 0, stops("It has no receipt")],
+  ["alone 1, park 2, alone 3, drop 2", 1, stops("Since then")],
+  ["alone 1, park 2, alone 3, retry 2, alone 6", 3, 3],
+  ["inbox 1, park 2, inbox 3, drop 2", 1, 1],
   ["alone 3, skip 4, alone 6", 3, 4],
   ["alone 2, alone 3, skip 4, alone 6", 2, stops("lacks the messages 3 to 6. Since then")],
   ["alone 3, alone 6, skip 7", 3, stops("with 4 to deliver from there again")],
@@ -78,7 +82,7 @@ test.each<[string, number, unknown]>([
   ["alone 2, shared 3, alone 6", 2, stops("effects at other participants")],
   ["alone 2, shared 3, alone 6", 3, 3],
   ["inbox 2, inbox 3, skip 4, inbox 6, skip 7", 2, 2],
-  ["skip 2, inbox 3", 0, 2],
+  ["skip 2, inbox 3", 0, stops("with a position or a time")],
   ["alone 3, alone 6, rewind 9", 3, 6],
   ["alone 3, alone 6, rewind 1, alone 2, alone 4", 2, 2],
   ["alone 3", 6, 6],
@@ -101,7 +105,7 @@ test("a home returns its last receipt, counts retries, and has a proof once it i
   const { shop, receipt } = after("skip 1");
   const keep = (through: number, lane = 0) => {
     const [result] = shop.run([{ ...receipt, act: "keep", lane, through, found: 0 }]) as readonly OperationResult[];
-    return result!.rows[0]!.map(Number);
+    return result!.rows[0]!.slice(0, 2).map(Number);
   };
   expect([keep(3), keep(0), keep(6), keep(9, RETRIES_LANE), keep(4, RETRIES_LANE)].map(([found]) => found)).toEqual([
     0, 3, 3, 0, 1,
@@ -119,15 +123,34 @@ test("a home returns its last receipt, counts retries, and has a proof once it i
 });
 
 test.for([
-  ["inbox 3", true],
-  ["inbox 3, alone 6", false],
-  ["inbox 3, rewind 3", false],
-] as const)("after %s, it is %s that the consumer has an inbox", ([story, expected]) => {
-  const fencesAt = (at: string) =>
-    after(story)
-      .shop.rows("SELECT at, lock, token FROM nemcon_fences")
-      .flatMap(([of, lock, token]) => (of === at ? { lock: String(lock), token: Number(token) } : []));
-  expect(hasInbox({ fencesAt }, place)).toBe(expected);
+  ["inbox 3", '{"nemconId":"a"}', 0n],
+  ["inbox 3", '{"a":{"nemconId":"a"}}', 1n],
+  ["inbox 3, alone 6", '{"nemconId":"a"}', 1n],
+  ["inbox 3, rewind 3", '{"nemconId":"a"}', 1n],
+] as const)("after %s, a batch that sends %s is told that it can't be repeated: %d", ([story, body, expected]) => {
+  const { shop, receipt } = after(story);
+  const message = { kind: "message", topic: "t", key: "", body, delayMs: 0 } as const;
+  const [, kept] = shop.run([message, { ...receipt, act: "keep", found: 0 }]) as readonly OperationResult[];
+  expect(kept!.rows[0]![2]).toBe(expected);
+});
+
+test("a home that has been ahead of its sender can still go back", () => {
+  const { settle } = after("inbox 3, inbox 6");
+  expect([settle(9), settle(3)]).toEqual([6, 3]);
+});
+
+test("a restored sender repeats no message at a home that it did not know, unless an operator rewinds", () => {
+  const { shop, receipt } = after("skip 3");
+  shop.restore();
+  const taking = (from: number, found: number) =>
+    shop.run([
+      { kind: "take", ...place, consumer: "new", lane: 0, lanes: 1, after: from, through: 6 },
+      { ...receipt, consumer: "new", act: "note", after: from, through: 6, found },
+    ]);
+  expect(taking(0, 6)).toBe("STATEMENT_REFUSED");
+  expect(taking(0, 0)).toHaveLength(2);
+  shop.run([{ kind: "rewind", ...place, consumer: "new", after: 3 }]);
+  expect(taking(3, 6)).toHaveLength(2);
 });
 
 test("a home goes back further at a second restore", () => {
@@ -137,13 +160,20 @@ test("a home goes back further at a second restore", () => {
 
 test("a consumer stops for a retried message that its home lacks, and not for one that only its sender lacks", () => {
   const { settle } = after("park 1, alone 3, retry 1");
-  expect([1, 0, 2, 0].map((home) => settle(home, RETRIES_LANE))).toEqual([3, stops("the last one at 1"), 3, 3]);
+  expect([1, 0, 2, 2].map((home) => settle(home, RETRIES_LANE))).toEqual([3, stops("the last one at 1"), 3, 3]);
 });
 
 test("a consumer stops and names the positions that its sender no longer keeps", async () => {
   const { shop, settle } = after("alone 3, alone 6", { messageKeepMs: 0 });
   await shop.pass(2_000);
   expect(settle(3)).toMatch(/Those from 4 to 6 are no longer kept.*--as c --rewind with 7 to deliver/);
+});
+
+test("a consumer that has stopped keeps no handled message from being deleted", async () => {
+  const { shop, settle } = after("alone 3, shared 6", { messageKeepMs: 0 });
+  expect(settle(3)).toEqual(stops("Since then"));
+  await shop.pass(2_000);
+  expect(shop.rows("SELECT min(position) FROM nemcon_messages")).toEqual([[7]]);
 });
 
 test("no message is deleted while a settling is undecided", async () => {
