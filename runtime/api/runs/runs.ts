@@ -164,7 +164,8 @@ export class Runs {
           throw thrown;
         });
     const outcome = await service.abort(caller, run.transaction);
-    const detail = `The work's result has ${value.length} characters as JSON, and with an idempotency key it may have at most ${limits.keyValueLength}. Return a reference to it.`;
+    // A package cuts a result that might not fit into its report, so the length is not known.
+    const detail = `The work's result is too long: with an idempotency key it may have at most ${limits.keyValueLength} characters as JSON. Return a reference to it.`;
     return outcome.kind === "aborted" ? { ...outcome, detail } : outcome;
   }
 
