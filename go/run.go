@@ -12,6 +12,10 @@ import (
 
 // The requests and answers of this file are those of docs/internals/packages.md#beginning-a-transaction.
 
+// mostValueBytes is more than any result that nemcon stores. Cut there, a longer one still fits into a request, and nemcon
+// aborts with the name of its limit.
+const mostValueBytes = 256 << 10
+
 // process tells nemcon whose probes it has seen.
 var process = rand.Text()
 
@@ -179,7 +183,14 @@ func (r *run) ticketFor(ctx context.Context, call reportedCall) (ticket callTick
 	if len(setbacks) > 0 {
 		request["setbacks"], request["method"], request["path"] = setbacks, call.Method, call.Path
 	}
-	if failure = r.settings.server.askOnce(ctx, "/v1/runs/ticket", request, &ticket); failure != nil && failure.Retryable {
+	deadline := r.deadline
+	// Only the caller who has begun the transaction knows its deadline.
+	if r.joins != nil && time.Until(deadline) < abortPatience {
+		deadline = time.Now().Add(abortPatience)
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if failure = r.settings.server.ask(ctx, "/v1/runs/ticket", request, &ticket); failure != nil && failure.Retryable {
 		// A ticket may have been given, so only another run can commit.
 		failure.Reason = "RESOURCE_FAILED"
 	}
@@ -224,8 +235,17 @@ func (r *run) report(of *part) runReport {
 func (r *run) end(ctx context.Context, report runReport, patience time.Duration) (ending runAnswer, failure *Failure) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
+	report.Value = report.Value[:min(len(report.Value), mostValueBytes)]
 	failure = r.settings.server.ask(ctx, "/v1/runs/end", report, &ending)
-	return ending, failure
+	if failure == nil || failure.Retryable {
+		return ending, failure
+	}
+	// The parts would keep their locks until the timeout. If an earlier copy has committed, the answer says so.
+	short := runReport{Run: report.Run, LeftMs: report.LeftMs, Failure: failure.header()}
+	if r.settings.server.ask(ctx, "/v1/runs/end", short, &ending) != nil {
+		return runAnswer{}, failure
+	}
+	return ending, nil
 }
 
 // leave reports the calls of a request in the middle of a chain, which has ended with threw or with response. The failure

@@ -3,6 +3,7 @@ package nemcon
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -37,15 +38,20 @@ func (s *server) ask(ctx context.Context, path string, request, answer any) *Fai
 		return misconfigured("The address of nemcon is not known. Set NEMCON_URL, or call nemcon.Configure.")
 	}
 	var told *Failure
+	id, first, unanswered := rand.Text(), time.Now(), 0
 	for at, tries := int(s.current.Load()), 1; ; at, tries = (at+1)%len(s.addresses), tries+1 {
 		bounded, cancel := ctx, func() {}
 		if len(s.addresses) > 1 {
 			bounded, cancel = context.WithTimeout(ctx, silenceTimeout)
 		}
-		failure := s.askAt(bounded, at, path, request, answer)
+		repeat := fmt.Sprintf("%s %d %d", id, unanswered, time.Since(first).Milliseconds())
+		isAnswered, failure := s.askAt(bounded, at, path, repeat, request, answer)
 		cancel()
 		if failure == nil || !failure.Retryable {
 			return failure
+		}
+		if !isAnswered {
+			unanswered++
 		}
 		// The end of the time says less than the failure before it.
 		if told == nil || ctx.Err() == nil {
@@ -57,32 +63,28 @@ func (s *server) ask(ctx context.Context, path string, request, answer any) *Fai
 	}
 }
 
-// askOnce is for a request that must not be repeated.
-func (s *server) askOnce(ctx context.Context, path string, request, answer any) *Failure {
-	return s.askAt(ctx, int(s.current.Load()), path, request, answer)
-}
-
-func (s *server) askAt(ctx context.Context, at int, path string, request, answer any) *Failure {
+// askAt sends one copy of a request, with repeat as its header Nemcon-Repeat. It also says whether nemcon has answered.
+func (s *server) askAt(ctx context.Context, at int, path, repeat string, request, answer any) (bool, *Failure) {
 	address := s.addresses[at]
-	status, body, err := s.post(ctx, address+path, request)
+	status, body, err := s.post(ctx, address+path, repeat, request)
 	if err != nil {
-		return unreachable(address, err)
+		return false, unreachable(address, err)
 	}
 	if status == http.StatusOK && json.Unmarshal(body, answer) == nil {
 		s.current.Store(int64(at))
-		return nil
+		return true, nil
 	}
 	var problem Failure
 	if json.Unmarshal(body, &problem) == nil && problem.Reason != "" {
-		return &problem
+		return true, &problem
 	}
 	// A load balancer answers so while it has no server.
 	failure := unreachable(address, fmt.Errorf("its answer with the status %d is not nemcon's", status))
 	failure.Retryable = status >= http.StatusInternalServerError
-	return failure
+	return false, failure
 }
 
-func (s *server) post(ctx context.Context, address string, request any) (int, []byte, error) {
+func (s *server) post(ctx context.Context, address, repeat string, request any) (int, []byte, error) {
 	text, err := json.Marshal(request)
 	if err != nil {
 		return 0, nil, err
@@ -92,6 +94,7 @@ func (s *server) post(ctx context.Context, address string, request any) (int, []
 		return 0, nil, err
 	}
 	call.Header.Set("Content-Type", "application/json")
+	call.Header.Set("Nemcon-Repeat", repeat)
 	if current := scopeOf(ctx); current != nil {
 		current.origin.addTo(call.Header)
 	}

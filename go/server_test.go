@@ -4,7 +4,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -44,5 +46,29 @@ func TestARequestGoesToTheNextAddressOnlyIfThatMayHelp(t *testing.T) {
 				t.Errorf("asked %v, wanted %v", asked, each.asked)
 			}
 		})
+	}
+}
+
+func TestACopyCountsTheEarlierOnesThatNemconHasNotAnswered(t *testing.T) {
+	var repeats []string
+	nemcon := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, request *http.Request) {
+		switch repeats = append(repeats, request.Header.Get("Nemcon-Repeat")); len(repeats) {
+		case 1:
+			http.Error(response, "<html>", http.StatusBadGateway)
+		case 2:
+			http.Error(response, `{"reason": "COORDINATOR_UNREACHABLE", "retryable": true}`, http.StatusServiceUnavailable)
+		default:
+			_, _ = io.WriteString(response, "{}")
+		}
+	}))
+	defer nemcon.Close()
+	server, _ := serverOf(Config{URLs: []string{nemcon.URL}})
+	if failure := server.ask(t.Context(), "/v1/runs", runBegin{}, &runAnswer{}); failure != nil {
+		t.Fatal(failure)
+	}
+	id, _, _ := strings.Cut(repeats[0], " ")
+	wanted := regexp.MustCompile(strings.ReplaceAll(`^ID 0 \d+,ID 1 \d{3,},ID 1 \d{3,}$`, "ID", id))
+	if !wanted.MatchString(strings.Join(repeats, ",")) {
+		t.Errorf("found %q", repeats)
 	}
 }
