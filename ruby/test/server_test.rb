@@ -19,6 +19,7 @@ class ServerTest < NemconTest
   def setup
     @threads = []
     @asked = []
+    @repeats = []
   end
 
   def teardown = @threads.each { _1.kill.join }
@@ -39,7 +40,8 @@ class ServerTest < NemconTest
   end
 
   def test_a_request_has_the_token_and_no_empty_field
-    server_with(url: listen(:active), caller_token: "secret").ask_once("/v1/runs", { key: nil, leftMs: 0 }, NEVER_S)
+    server = server_with(url: listen(:active), caller_token: "secret")
+    server.ask("/v1/runs", { key: nil, leftMs: 0 }, Server.now + NEVER_S)
     assert_equal [[:active, '{"leftMs":0}', "Bearer secret"]], @asked
   end
 
@@ -57,10 +59,11 @@ class ServerTest < NemconTest
     assert_equal %i[refusing foreign], @asked.map(&:first)
   end
 
-  def test_a_single_request_is_sent_once_even_if_its_answer_is_lost
-    failure = assert_fails("COORDINATOR_UNREACHABLE", "") { server_at(:dying, :active).ask_once("/", {}, NEVER_S) }
-    assert_predicate failure, :retryable?
-    assert_equal %i[dying], @asked.map(&:first)
+  def test_a_copy_counts_the_earlier_ones_that_nemcon_has_not_answered
+    server = server_at(:dying, :busy, :empty, :active)
+    2.times { server.ask("/", {}, Server.now + NEVER_S) }
+    ids, counts = @repeats.map { _1.match(/\A([\w-]{1,64}) (\d+) \d+\z/).captures }.transpose
+    assert_equal [[4, 1], %w[0 1 1 2 0]], [ids.tally.values, counts]
   end
 
   def test_it_gives_up_at_its_deadline_with_the_remedy
@@ -93,6 +96,7 @@ class ServerTest < NemconTest
   def answer(socket, kind)
     head = socket.gets("\r\n\r\n")
     @asked << [kind, socket.read(head[/^Content-Length: (\d+)/i, 1].to_i), head[/^Authorization: (.*)\r/i, 1]]
+    @repeats << head[/^Nemcon-Repeat: (.*)\r/i, 1]
     status, body = ANSWERS.fetch(kind)
     socket.write("HTTP/1.1 #{status} -\r\nConnection: close\r\nContent-Length: #{body.size}\r\n\r\n#{body}") if status
   ensure

@@ -8,6 +8,9 @@ module Nemcon
     ABORT_PATIENCE_S = 5
     # Only the caller who has begun a transaction knows its deadline.
     JOINED_TIMEOUT_S = 10
+    # More than any result that nemcon stores. Cut there, a longer one still fits into a request, and nemcon aborts
+    # with the name of its limit.
+    MOST_VALUE_LENGTH = 256 * 1024
     ID_OF_TICKET = /\A[a-zA-Z][\w-]{0,62}\.[\da-z]{4,8}\.[\da-z]{8,11}(?:-[\da-z]{8})?(?=~)/
     # Until its report has an answer, a call counts as failed.
     Call = Struct.new(:target, :ticket, :progress, :needs_probe, :is_futile, :report, :has_ended) do
@@ -80,12 +83,29 @@ module Nemcon
         { run: @state, calls: @calls.map { _1.report.dup }, unused: @unused.map(&:ticket),
           failure: part&.failure&.message&.scrub, leftMs: @joins ? JOINED_TIMEOUT_S * 1000 : left_ms, **ending }
       end
-      @server.ask("/v1/runs/end", report, [@deadline, Server.now + ABORT_PATIENCE_S].max + patience_s)
+      report[:value] &&= report[:value][0, MOST_VALUE_LENGTH]
+      send_report(report, patient_deadline + patience_s)
     end
 
     private
 
     def left_ms = [((@deadline - Server.now) * 1000).ceil, 0].max
+
+    def patient_deadline = [@deadline, Server.now + ABORT_PATIENCE_S].max
+
+    def send_report(report, deadline)
+      @server.ask("/v1/runs/end", report, deadline)
+    rescue Failure => e
+      e.retryable? ? raise : abort_after(e, report, deadline)
+    end
+
+    # After the refusal of a report, the parts would keep their locks until the timeout. If an earlier copy has
+    # committed, the answer says so.
+    def abort_after(refusal, report, deadline)
+      @server.ask("/v1/runs/end", { **report.slice(:run, :leftMs), failure: refusal.message.scrub }, deadline)
+    rescue Failure
+      raise refusal, cause: refusal.cause
+    end
 
     def repeats_sent_call?(call)
       earlier = @calls.reverse_each.find { _1.name == call.name }
@@ -101,7 +121,7 @@ module Nemcon
 
     def ask_for_ticket(target, **fields)
       request = { **target, **fields, run: @state, leftMs: [left_ms, 1].max, calls: @calls.size }
-      call_of(target, @server.ask_once("/v1/runs/ticket", request, [left_ms / 1000.0, ABORT_PATIENCE_S].max))
+      call_of(target, @server.ask("/v1/runs/ticket", request, own? ? @deadline : patient_deadline))
     rescue Failure => e
       # A ticket may have been given, so only another run can commit.
       raise e.retryable? ? Failure.new("RESOURCE_FAILED", e.detail, retryable: true) : e

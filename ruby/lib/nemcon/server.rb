@@ -13,6 +13,10 @@ module Nemcon
     OUTAGES = [SystemCallError, IOError, SocketError, Timeout::Error, OpenSSL::SSL::SSLError, Net::ProtocolError,
                Net::HTTPBadResponse].freeze
     BY_SETTINGS = Concurrent::Map.new
+    # What the header Nemcon-Repeat says of one request's copies.
+    Copies = Struct.new(:id, :unanswered, :first_sent_at) do
+      def header = "#{id} #{unanswered} #{((Server.now - first_sent_at) * 1000).floor}"
+    end
 
     class << self
       # A forked worker must not share its parent's connections.
@@ -43,31 +47,24 @@ module Nemcon
 
     # Repeats a request at the next address for as long as that may help.
     def ask(path, fields, deadline, headers = {})
+      body = JSON.generate(fields.compact)
+      copies = Copies.new(SecureRandom.uuid, 0, Server.now)
       told = nil
       (1..).each do |tries|
-        return ask_once(path, fields, [deadline - Server.now, (SILENCE_S unless @urls.one?)].compact.min, headers)
+        wait_s = [deadline - Server.now, (SILENCE_S unless @urls.one?)].compact.min
+        is_ok, answer = post(path, body, wait_s, { **headers, "Nemcon-Repeat" => copies.header })
+        return answer if is_ok
+
+        raise Failure.new(answer["reason"], answer["detail"], retryable: answer["retryable"])
       rescue Failure => e
         raise unless e.retryable?
 
+        copies.unanswered += 1 unless answer
         # The end of the time says less than the failure before it.
         told = e if told.nil? || Server.now < deadline
         pause_s = (tries % @urls.size).zero? ? ROUND_PAUSE_S : 0
         Server.now + pause_s < deadline ? sleep(pause_s) : raise(told)
       end
-    end
-
-    def ask_once(path, fields, wait_s, headers = {})
-      url = @url
-      response = exchange(path, JSON.generate(fields.compact), wait_s, headers)
-      answer = JSON.parse(response.body.to_s)
-      return answer if response.is_a?(Net::HTTPOK)
-
-      failure = Failure.new(answer.fetch("reason"), answer["detail"], retryable: answer["retryable"])
-      move_on(url) if failure.retryable?
-      raise failure
-    rescue JSON::ParserError, KeyError
-      # A load balancer answers with a 5xx while it has no server.
-      raise unreachable(url, "it has answered #{response.code}", response.is_a?(Net::HTTPServerError))
     end
 
     # Without a body it is a GET.
@@ -83,6 +80,20 @@ module Nemcon
     end
 
     private
+
+    # Returns whether nemcon has carried the request out, and its answer. Raises if there is none.
+    def post(path, body, wait_s, headers)
+      url = @url
+      response = exchange(path, body, wait_s, headers)
+      answer = JSON.parse(response.body.to_s)
+      return [true, answer] if response.is_a?(Net::HTTPOK)
+
+      move_on(url) if answer.fetch("reason") && answer["retryable"]
+      [false, answer]
+    rescue JSON::ParserError, KeyError
+      # A load balancer answers with a 5xx while it has no server.
+      raise unreachable(url, "it has answered #{response.code}", response.is_a?(Net::HTTPServerError))
+    end
 
     # Net::HTTP opens a kept connection again by itself, with the options that it has then.
     def started(http, url)
