@@ -47,7 +47,7 @@ final class ServerTest extends TestCase
     public function testSendsItsTokenAndNoEmptyField(): void
     {
         config(['nemcon.caller_token' => 'secret']);
-        $answer = self::serverAt('echo')->askOnce('/v1/runs', ['key' => null, 'leftMs' => 0], self::NEVER_S);
+        $answer = self::serverAt('echo')->ask('/v1/runs', ['key' => null, 'leftMs' => 0], self::farDeadline());
         $this->assertSame(['body' => '{"leftMs":0}', 'token' => 'Bearer secret'], $answer);
     }
 
@@ -55,7 +55,7 @@ final class ServerTest extends TestCase
     {
         $answer = self::serverAt('closed', 'empty', 'busy', 'echo')->ask('/', ['run' => 'a'], self::farDeadline());
         $this->assertSame('{"run":"a"}', $answer['body']);
-        $this->assertSame('{"run":"b"}', (new Server())->askOnce('/', ['run' => 'b'], self::NEVER_S)['body']);
+        $this->assertSame('{"run":"b"}', (new Server())->ask('/', ['run' => 'b'], self::farDeadline())['body']);
     }
 
     public function testDoesNotRepeatARequestThatIsRefused(): void
@@ -66,12 +66,10 @@ final class ServerTest extends TestCase
         }
     }
 
-    public function testSendsASingleRequestToOneAddressOnly(): void
+    public function testCountsTheEarlierCopiesThatNemconHasNotAnswered(): void
     {
-        $server = self::serverAt('busy', 'echo');
-        $ask = fn () => $server->askOnce('/', ['run' => 'a'], self::NEVER_S);
-        $this->assertTrue($this->assertFails('OVERLOADED', 'Why.', $ask)->isRetryable);
-        $this->assertSame('{"run":"a"}', $ask()['body']);
+        $answer = self::serverAt('closed', 'busy', 'empty', 'repeat')->ask('/', [], self::farDeadline());
+        $this->assertMatchesRegularExpression('/^[\w-]{1,64} 2 \d+$/', $answer['header']);
     }
 
     public function testGivesUpAtItsDeadlineWithTheRemedy(): void

@@ -19,6 +19,11 @@ final class Run
     private const ABORT_PATIENCE_S = 5;
     /** Only the caller who has begun a transaction knows its deadline. */
     private const JOINED_TIMEOUT_S = 10;
+    /**
+     * More than any result that nemcon stores. Cut there, a longer one still fits into a request, and nemcon aborts
+     * with the name of its limit.
+     */
+    private const MOST_VALUE_BYTES = 256 * 1024;
     private const ID_OF_TICKET = '/^[a-zA-Z][\w-]{0,62}\.[\da-z]{4,8}\.[\da-z]{8,11}(?:-[\da-z]{8})?(?=~)/';
 
     /** The transaction's id. */
@@ -121,8 +126,34 @@ final class Run
             'failure' => $part->failure()?->getMessage(),
             ...$ending,
         ];
-        $deadline = max($this->deadline, Server::now() + self::ABORT_PATIENCE_S) + $patienceS;
-        return $this->server->ask('/v1/runs/end', $report, $deadline);
+        if (isset($report['value'])) {
+            $report['value'] = substr($report['value'], 0, self::MOST_VALUE_BYTES);
+        }
+        $deadline = $this->patientDeadline() + $patienceS;
+        try {
+            return $this->server->ask('/v1/runs/end', $report, $deadline);
+        } catch (Failure $failure) {
+            return $failure->isRetryable ? throw $failure : $this->abortAfter($failure, $report['leftMs'], $deadline);
+        }
+    }
+
+    /**
+     * After the refusal of a report, the parts would keep their locks until the timeout. If an earlier copy has
+     * committed, the answer says so.
+     */
+    private function abortAfter(Failure $refusal, int $leftMs, float $deadline): array
+    {
+        $report = ['run' => $this->state, 'leftMs' => $leftMs, 'failure' => $refusal->getMessage()];
+        try {
+            return $this->server->ask('/v1/runs/end', $report, $deadline);
+        } catch (Failure) {
+            throw $refusal;
+        }
+    }
+
+    private function patientDeadline(): float
+    {
+        return max($this->deadline, Server::now() + self::ABORT_PATIENCE_S);
     }
 
     private function leftMs(): int
@@ -142,8 +173,8 @@ final class Run
         $request = [...$target, 'run' => $this->state, 'leftMs' => $leftMs, 'calls' => count($this->calls)];
         $request += ['method' => $method, 'path' => $path, 'setbacks' => $setbacks];
         try {
-            $waitS = max($leftMs / 1000, self::ABORT_PATIENCE_S);
-            return new NamedCall($target, $this->server->askOnce('/v1/runs/ticket', $request, $waitS));
+            $deadline = $this->isOwn() ? $this->deadline : $this->patientDeadline();
+            return new NamedCall($target, $this->server->ask('/v1/runs/ticket', $request, $deadline));
         } catch (Failure $failure) {
             // A ticket may have been given, so only another run can commit.
             throw $failure->isRetryable ? new Failure('RESOURCE_FAILED', $failure->detail(), true) : $failure;

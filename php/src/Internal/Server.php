@@ -50,31 +50,25 @@ final class Server
     /** Repeats a request at the next address for as long as that may help. */
     public function ask(string $path, array $fields, float $deadline, string ...$headers): array
     {
+        $given = array_filter($fields, fn ($value) => $value !== null);
+        $body = json_encode($given, JSON_THROW_ON_ERROR | JSON_INVALID_UTF8_SUBSTITUTE);
+        [$id, $unanswered, $firstSentAt] = [bin2hex(random_bytes(16)), 0, self::now()];
         for ($tries = 1, $told = null;; $tries++) {
+            $waitS = min($deadline - self::now(), count($this->urls) > 1 ? self::SILENCE_S : INF);
+            $repeat = sprintf('Nemcon-Repeat: %s %d %d', $id, $unanswered, (int) ((self::now() - $firstSentAt) * 1000));
+            $answer = null;
             try {
-                $waitS = min($deadline - self::now(), count($this->urls) > 1 ? self::SILENCE_S : INF);
-                return $this->askOnce($path, $fields, $waitS, ...$headers);
+                [$head, $answer] = $this->exchange($path, $body, $waitS, $repeat, ...$headers);
+                return preg_match('/^\S+ 200/', $head) ? $answer : throw self::problemIn($answer);
             } catch (Failure $failure) {
                 $failure->isRetryable || throw $failure;
+                $unanswered += (int) ($answer === null);
                 // The end of the time says less than the failure before it.
                 $told = $told && self::now() >= $deadline ? $told : $failure;
             }
             $pauseS = $tries % count($this->urls) === 0 ? self::ROUND_PAUSE_S : 0;
             self::now() + $pauseS < $deadline ? usleep((int) ($pauseS * 1e6)) : throw $told;
         }
-    }
-
-    public function askOnce(string $path, array $fields, float $waitS, string ...$headers): array
-    {
-        $given = array_filter($fields, fn ($value) => $value !== null);
-        $body = json_encode($given, JSON_THROW_ON_ERROR | JSON_INVALID_UTF8_SUBSTITUTE);
-        [$head, $answer] = $this->exchange($path, $body, $waitS, ...$headers);
-        if (preg_match('/^\S+ 200/', $head)) {
-            return $answer;
-        }
-        $failure = new Failure((string) $answer['reason'], (string) $answer['detail'], !empty($answer['retryable']));
-        self::$turn += (int) $failure->isRetryable;
-        throw $failure;
     }
 
     /**
@@ -113,6 +107,14 @@ final class Server
         // A load balancer answers with a 5xx while it has no server.
         $mayPass = !preg_match('/^\S+ [34]/', $head);
         throw new Failure('COORDINATOR_UNREACHABLE', "$url can't be asked: $why. $remedy", $mayPass);
+    }
+
+    /** After one that may pass, the next address is asked. */
+    private static function problemIn(array $answer): Failure
+    {
+        $failure = new Failure((string) $answer['reason'], (string) $answer['detail'], !empty($answer['retryable']));
+        self::$turn += (int) $failure->isRetryable;
+        return $failure;
     }
 
     private function checkedUrl(string $url): string
