@@ -110,7 +110,7 @@ final class Call {
           scope.part() == null ? scope.call(() -> client.send(headers())) : client.send(headers());
       noteResponse(client.headOf(response));
       return response;
-    } catch (IOException error) {
+    } catch (IOException | RuntimeException error) {
       noteError(error);
       throw error;
     }
@@ -129,12 +129,18 @@ final class Call {
     if (part.failure() != null) {
       throw new NemconException("NOT_ACTIVE", "The call was not sent: " + part.failure().text());
     }
+    Run.Entry given;
     try {
-      entry = part.run().enter(target, description);
+      given = part.run().enter(target, description);
     } catch (NemconException error) {
       part.fail(Failure.of(error.reason(), error.detail()));
       throw error;
     }
+    if (given.isFutile()) {
+      throw new NemconException(
+          "NOT_ACTIVE", "The call was not sent, since an earlier one has not succeeded.");
+    }
+    entry = given;
   }
 
   boolean needsProbe() {
@@ -151,6 +157,7 @@ final class Call {
   void noteProbe(Head head) {
     entry.report().put("probe", Run.answer(head.status(), head.header()));
     if (!Objects.toString(head.header().apply(Failure.HEADER)).startsWith("TICKET_REFUSED")) {
+      entry.hasFailed().set(true);
       throw new NemconException(
           "NOT_JOINED",
           "The call was not sent, since its service has answered a probe with "
@@ -182,13 +189,17 @@ final class Call {
   }
 
   void noteError(Throwable error) {
-    for (var cause = error; entry != null && cause != null; cause = cause.getCause()) {
+    if (entry == null) {
+      return;
+    }
+    for (var cause = error; cause != null; cause = cause.getCause()) {
       if (cause instanceof ConnectException
           || cause instanceof UnknownHostException
           || cause instanceof HttpConnectTimeoutException) {
         entry.report().put("isUnreached", true);
       }
     }
+    entry.hasFailed().set(true);
   }
 
   private void findService(List<URI> addresses, String method, String accept) {

@@ -7,8 +7,10 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * The tickets and the calls of one part. It judges nothing, since nemcon does that by its report
@@ -17,6 +19,12 @@ import java.util.regex.Pattern;
 final class Run {
   /** For a report without which the transaction aborts too. */
   static final long ABORT_PATIENCE_MS = 5_000;
+
+  /**
+   * More than any result that nemcon stores. Cut there, a longer one still fits into a request, and
+   * nemcon aborts with the name of its limit.
+   */
+  private static final int MOST_VALUE_LENGTH = 256 * 1024;
 
   /** Tells nemcon whose probes it has seen. */
   private static final String PROCESS = UUID.randomUUID().toString();
@@ -34,6 +42,8 @@ final class Run {
    * A call with its ticket.
    *
    * @param progress the value of its header Nemcon-Call
+   * @param isFutile whether the run can't commit with it, so that it is not sent
+   * @param hasFailed whether it has ended without an answer
    * @param report until this has an answer, the call counts as failed
    */
   record Entry(
@@ -41,7 +51,22 @@ final class Run {
       String ticket,
       String progress,
       boolean needsProbe,
-      Map<String, Object> report) {}
+      boolean isFutile,
+      AtomicBoolean hasFailed,
+      Map<String, Object> report) {
+    /** Whether it has ended without a plain 2xx. */
+    boolean isSetback() {
+      return report.get("answer") instanceof Map<?, ?> answer
+          ? (int) answer.get("status") >= 300 || !((Map<?, ?>) answer.get("headers")).isEmpty()
+          : hasFailed.get();
+    }
+
+    boolean repeats(Entry earlier) {
+      return target.equals(earlier.target)
+          && report.get("method").equals(earlier.report.get("method"))
+          && report.get("path").equals(earlier.report.get("path"));
+    }
+  }
 
   private final Server server;
 
@@ -112,14 +137,20 @@ final class Run {
     if (state == null) {
       begin(Map.of("joins", joins), List.of(target), Deadline.after(TransactOptions.TIMEOUT_MS));
     }
+    var setbacks = reportsOf(calls.stream().filter(Entry::isSetback));
+    // After any setback nemcon is asked, since the call may then be futile.
     var entry =
         unused.stream()
-            .filter(each -> each.target().equals(target))
+            .filter(each -> setbacks.isEmpty() && each.target().equals(target))
             .findFirst()
-            .orElseGet(() -> askForTicket(target));
+            .orElseGet(() -> askForTicket(target, call, setbacks));
     unused.remove(entry);
     entry.report().putAll(call);
-    calls.add(entry);
+    // A report has no room for every futile call, and only the first repeat of a call changes its
+    // verdict.
+    if (!entry.isFutile() || repeatsSentCall(entry)) {
+      calls.add(entry);
+    }
     return entry;
   }
 
@@ -128,6 +159,7 @@ final class Run {
     return calls.reversed().stream()
         .anyMatch(each ->
             each.target().participant().equals(participant)
+                && !each.isFutile()
                 && !each.report().containsKey("answer"));
   }
 
@@ -164,19 +196,27 @@ final class Run {
       report.put("run", state);
       // Only the caller who has begun the transaction knows its deadline.
       report.put("leftMs", joins == null ? deadline.leftMs() : TransactOptions.TIMEOUT_MS);
-      report.put("calls", calls.stream().map(each -> Map.copyOf(each.report())).toList());
+      report.put("calls", reportsOf(calls.stream()));
       report.put("unused", unused.stream().map(Entry::ticket).toList());
+    }
+    if (report.get("value") instanceof String value && value.length() > MOST_VALUE_LENGTH) {
+      report.put("value", value.substring(0, MOST_VALUE_LENGTH));
     }
     report.compute("failure", (_, _) -> part.failure() == null ? null : part.failure().text());
     return report;
   }
 
   private Map<String, Object> send(Map<String, Object> report, long morePatienceMs) {
-    var patienceMs = Math.max(deadline.leftMs(), ABORT_PATIENCE_MS) + morePatienceMs;
+    var until = Deadline.after(Math.max(deadline.leftMs(), ABORT_PATIENCE_MS) + morePatienceMs);
     // An interrupt must not keep the transaction open, or its outcome unknown.
     var wasInterrupted = Thread.interrupted();
     try {
-      return server.ask("/v1/runs/end", report, Map.of(), Deadline.after(patienceMs));
+      return server.ask("/v1/runs/end", report, Map.of(), until);
+    } catch (NemconException error) {
+      if (error.isRetryable()) {
+        throw error;
+      }
+      return abortAfter(error, report.get("leftMs"), until);
     } finally {
       if (wasInterrupted) {
         Thread.currentThread().interrupt();
@@ -184,13 +224,39 @@ final class Run {
     }
   }
 
-  private Entry askForTicket(Target target) {
+  /**
+   * After the refusal of a report, the parts would keep their locks until the timeout. If an
+   * earlier copy has committed, the answer says so.
+   */
+  private Map<String, Object> abortAfter(NemconException refusal, Object leftMs, Deadline until) {
+    var report = Map.of("run", state, "leftMs", leftMs, "failure", refusal.getMessage());
+    try {
+      return server.ask("/v1/runs/end", report, Map.of(), until);
+    } catch (NemconException _) {
+      throw refusal;
+    }
+  }
+
+  private boolean repeatsSentCall(Entry call) {
+    var earlier = calls.reversed().stream().filter(call::repeats).findFirst();
+    return earlier.isPresent() && !earlier.get().isFutile();
+  }
+
+  private static List<Map<String, Object>> reportsOf(Stream<Entry> entries) {
+    return entries.map(each -> Map.copyOf(each.report())).toList();
+  }
+
+  private Entry askForTicket(
+      Target target, Map<String, String> call, List<Map<String, Object>> setbacks) {
     var request = new HashMap<>(target.toJson());
     var leftMs = Math.max(1, deadline.leftMs());
     request.putAll(Map.of("run", state, "leftMs", leftMs, "calls", calls.size()));
+    request.putAll(
+        Map.of("method", call.get("method"), "path", call.get("path"), "setbacks", setbacks));
+    // Only the caller who has begun the transaction knows its deadline.
+    var until = joins == null ? deadline : Deadline.after(Math.max(leftMs, ABORT_PATIENCE_MS));
     try {
-      var waitMs = Math.max(leftMs, ABORT_PATIENCE_MS);
-      return entryOf(target, server.askOnce("/v1/runs/ticket", request, Map.of(), waitMs));
+      return entryOf(target, server.ask("/v1/runs/ticket", request, Map.of(), until));
     } catch (NemconException error) {
       // A ticket may have been given, so only another run can commit.
       throw error.isRetryable()
@@ -204,6 +270,8 @@ final class Run {
     var report = new ConcurrentHashMap<>(target.toJson());
     report.put("ticket", ticket);
     var needsProbe = Boolean.TRUE.equals(given.get("probe"));
-    return new Entry(target, ticket, (String) given.get("call"), needsProbe, report);
+    var isFutile = Boolean.TRUE.equals(given.get("isFutile"));
+    var progress = (String) given.get("call");
+    return new Entry(target, ticket, progress, needsProbe, isFutile, new AtomicBoolean(), report);
   }
 }

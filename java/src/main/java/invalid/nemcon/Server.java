@@ -8,6 +8,7 @@ import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLHandshakeException;
 import org.springframework.boot.json.BasicJsonParser;
@@ -55,15 +56,32 @@ final class Server {
   /** Repeats a request at the next address for as long as that may help. */
   Map<String, Object> ask(
       String path, Map<String, ?> request, Map<String, String> headers, Deadline deadline) {
+    if (!isKnown() || parser.obtain() instanceof BasicJsonParser) {
+      throw new NemconException(
+          "CONFIG_INVALID",
+          isKnown()
+              ? "Transactions need Jackson or Gson among the application's libraries."
+              : "The address of nemcon is not known. Set NEMCON_URL or nemcon.url.");
+    }
+    var body = HttpRequest.BodyPublishers.ofString(JsonWriter.standard().writeToString(request));
+    var id = UUID.randomUUID();
+    var firstNanos = System.nanoTime();
+    var unanswered = 0;
     NemconException told = null;
     for (var tries = 1; ; tries++) {
       var waitMs = urls.size() > 1 ? Math.min(deadline.leftMs(), SILENCE_MS) : deadline.leftMs();
+      var ageMs = (System.nanoTime() - firstNanos) / 1_000_000;
+      var post = HttpRequest.newBuilder().POST(body);
+      headers.forEach(post::header);
       try {
-        return askOnce(path, request, headers, waitMs);
+        return sendCopy(
+            path, post.header("Nemcon-Repeat", id + " " + unanswered + " " + ageMs), waitMs);
       } catch (NemconException error) {
         if (!error.isRetryable()) {
           throw error;
         }
+        // A problem that nemcon has answered with has no cause.
+        unanswered += error.getCause() == null ? 0 : 1;
         // The end of the time says less than the failure before it.
         told = told == null || deadline.leftMs() > 0 ? error : told;
       }
@@ -73,21 +91,10 @@ final class Server {
     }
   }
 
-  Map<String, Object> askOnce(
-      String path, Map<String, ?> request, Map<String, String> headers, long waitMs) {
-    if (!isKnown() || parser.obtain() instanceof BasicJsonParser) {
-      throw new NemconException(
-          "CONFIG_INVALID",
-          isKnown()
-              ? "Transactions need Jackson or Gson among the application's libraries."
-              : "The address of nemcon is not known. Set NEMCON_URL or nemcon.url.");
-    }
+  private Map<String, Object> sendCopy(String path, HttpRequest.Builder post, long waitMs) {
     var at = current;
-    var body = HttpRequest.BodyPublishers.ofString(JsonWriter.standard().writeToString(request));
     HttpResponse<String> response = null;
     try {
-      var post = HttpRequest.newBuilder().POST(body);
-      headers.forEach(post::header);
       response = send(at, path, post, waitMs);
       var answer = parser.obtain().parseMap(response.body());
       if (response.statusCode() == 200) {
