@@ -50,7 +50,7 @@ def failing(ending: str, *failures: Any) -> str:
         ("stock", [UNKNOWN], 2, ["a", "b"]),
         ("stock", [INTERNAL], "INTERNAL", []),
         ("", [None, OVERLOADED, None, {"reason": "DEADLINE_EXCEEDED"}], "OVERLOADED", []),
-        ("end", [REFUSED], "INVALID_REQUEST", []),
+        ("end", [REFUSED], "NOT_JOINED", []),
         ("end", [OVERLOADED], 1, ["a", "b"]),
     ],
 )

@@ -9,6 +9,7 @@ import select
 import ssl
 import threading
 import time
+import uuid
 from collections.abc import Mapping
 from contextlib import suppress
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
@@ -118,18 +119,22 @@ class Api:
     def ask(self, path: str, body: Mapping[str, object], headers: Mapping[str, str]) -> dict[str, Any]:
         """Repeats a request of a run at the next address, for as long as that may help."""
         told = None
+        id, unanswered, first_sent_at = uuid.uuid4().hex, 0, time.monotonic()
         silence_s = SILENCE_S if len(self._addresses) > 1 else math.inf
         while True:
             for address in self._in_turn():
+                repeat = {"Nemcon-Repeat": f"{id} {unanswered} {int((time.monotonic() - first_sent_at) * 1000)}"}
+                answer = None
                 try:
                     text = json.dumps({"leftMs": self.left_ms(), **body})
-                    status, answer = self._exchange(address, path, text, headers, silence_s)
+                    status, answer = self._exchange(address, path, text, {**headers, **repeat}, silence_s)
                     if status < 300:
                         return answer
                     if answer.get("retryable"):
                         self._pass_over(address)
                     raise _problem_in(answer)
                 except NemconError as error:
+                    unanswered += answer is None
                     error.retryable &= not isinstance(error, _OtherProgram)
                     # The end of the time says less than the failure before it.
                     if told is not None and error.reason == "DEADLINE_EXCEEDED" and not error.retryable:

@@ -3,11 +3,11 @@ The tickets and the calls of one run of work. It judges nothing, since nemcon do
 (docs/internals/packages.md#beginning-a-transaction).
 """
 
-import json
 import threading
 import time
 import uuid
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from .._errors import ROLLBACK_HEADER, NemconError, is_shared
@@ -69,10 +69,8 @@ class Run:
             warn("NEMCON_SHARED_RERUN", SHARED_RERUN.format(participant))
 
     def _ask_for_ticket(self, call: Mapping[str, str]) -> dict[str, Any]:
-        """The request is never repeated, since nobody would return a lost ticket."""
-        request = {**call, "run": self._state, "leftMs": self.api.left_ms(), "calls": len(self.calls)}
-        request["setbacks"] = _tries_of(self.setbacks)
-        return self.api.send("/v1/runs/ticket", json.dumps(request), {})
+        request = {**call, "run": self._state, "calls": len(self.calls), "setbacks": _tries_of(self.setbacks)}
+        return self.api.ask("/v1/runs/ticket", request, {})
 
     def end(self, failure: NemconError | None, is_patient: bool, **ending: object) -> dict[str, Any]:
         """Reports the run, with the failure of its own part. Only a commit or a rerun is worth a long wait."""
@@ -85,7 +83,17 @@ class Run:
             "failure": "" if failure is None else _text_of(failure),
             **ending,
         }
-        return Api(self.api.url, ABORT_S + (left_s if is_patient else 0)).ask("/v1/runs/end", report, {})
+        api = Api(self.api.url, ABORT_S + (left_s if is_patient else 0))
+        try:
+            return api.ask("/v1/runs/end", report, {})
+        except NemconError as refusal:
+            if not refusal.retryable:
+                # The parts would keep their locks until the timeout.
+                # If an earlier copy has committed, the answer says so.
+                short = {"run": self._state, "leftMs": report["leftMs"], "failure": _text_of(refusal)}
+                with suppress(NemconError):
+                    return api.ask("/v1/runs/end", short, {})
+            raise
 
 
 def rolled_back_with(status: int) -> dict[str, object]:

@@ -21,6 +21,9 @@ from .._errors import NemconError, OutcomeUnknown, TransactionAborted, name_tran
 UNTIL_TIMEOUT = 2**31
 MOST_TICKETS_AHEAD = 4
 MOST_ROUTES = 1_000
+# More than any result that nemcon stores. Cut there, a longer one still fits into a request, and nemcon aborts with the
+# name of its limit.
+MOST_VALUE_LENGTH = 256 * 1024
 REFUSALS = ("INVALID_REQUEST", "NOT_ACTIVE", "TICKET_REFUSED")
 
 # For each route, the first calls of its latest two runs. If those agree, their tickets come with the next begin.
@@ -147,14 +150,13 @@ def _run_once[T](
     if isinstance(error, FailedResponse):
         told = rolled_back_with(error.status)
     is_patient = error is None or (isinstance(error, Exception) and begin.attempts > 1)
+    value = stored[:MOST_VALUE_LENGTH]
     try:
-        ending = run.end(failure, is_patient, value=stored, isUnstarted=transaction._stage == "unstarted", **told)
+        ending = run.end(failure, is_patient, value=value, isUnstarted=transaction._stage == "unstarted", **told)
     except NemconError as unanswered:
-        # After a refusal of the report, the parts would keep their locks until the timeout.
-        aborted = None if unanswered.retryable else transaction._report(f"{transaction.id}/abort", {})
         if error is not None:
             raise error from error.__cause__
-        outcome = "aborted" if isinstance(aborted, TransactionAborted) else own.ask_outcome()
+        outcome = own.ask_outcome()
         if outcome == "unknown":
             detail = f"The outcome of {transaction.id} has not come: {unanswered}"
             raise OutcomeUnknown("DEADLINE_EXCEEDED", detail, transaction.id) from unanswered
