@@ -132,6 +132,7 @@ export function answerSchemas(place: (name: string) => string): Readonly<Record<
       messages: z.array(message),
       failures: count.optional(),
       operation: ofRequests("operation").optional(),
+      operations: z.array(ofRequests("operation")).optional(),
     }),
     ...consoleAnswers,
     ...consoleRequests,

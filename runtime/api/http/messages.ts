@@ -1,4 +1,4 @@
-/** Reading messages over HTTP. They are taken by a transaction that has the operation `take` of the answer. */
+/** Reading messages over HTTP. They are taken by a transaction that has the operations of the answer. */
 
 import { Hono, type Context } from "hono";
 import { NemconError } from "../../base/errors/index.ts";
@@ -32,11 +32,12 @@ export function messageEndpoints(service: MessageService, stopping: AbortSignal)
       limit: wholeOf(context, "limit", 0),
       holdMs: wholeOf(context, "holdMs", HOLD_MS),
       busy: [],
+      parkedInBatches: flagOf(context, "parkedInBatches"),
     };
     const caller = callerOf(context, waitMs);
     // Nothing is lost if a reader that waits is sent away.
     const signal = AbortSignal.any([context.req.raw.signal, stopping]);
-    return context.json(batchToJson(await service.read({ ...caller, signal }, request)));
+    return context.json(batchToJson(await service.read({ ...caller, signal }, request), request.parkedInBatches));
   });
   return endpoints;
 }
@@ -51,18 +52,25 @@ function participantOf(context: Context): string {
   throw new NemconError("INVALID_REQUEST", "Name the participant that stores the messages, as in ?at=shop.");
 }
 
-function batchToJson({ messages, failures, isParked, ...taken }: MessageBatch): Json {
+/** @throws NemconError INVALID_REQUEST */
+function flagOf(context: Context, name: string): boolean {
+  const text = context.req.query(name) ?? "false";
+  if (text === "true" || text === "false") return text === "true";
+  throw new NemconError("INVALID_REQUEST", `${name}=${text}: expected true or false.`);
+}
+
+function batchToJson({ messages, failures, isParked, ...taken }: MessageBatch, parkedInBatches: boolean): Json {
   const { topic, consumer, lane, lanes, after, through } = taken;
-  const position = messages[0]?.position ?? 0;
-  const done = isParked
-    ? { parked: { topic, consumer, position, state: "done" } }
-    : { take: { topic, consumer, lane, lanes, after, through } };
+  const operations = isParked
+    ? messages.map(({ position }) => ({ parked: { topic, consumer, position, state: "done" } }))
+    : [{ take: { topic, consumer, lane, lanes, after, through } }];
+  const taking = parkedInBatches ? { operations } : { operation: operations[0] ?? null };
   return {
     messages: messages.map(({ body, atMs, ...message }) => ({
       ...message,
       body: parseJson(body),
       committedAt: new Date(atMs).toISOString(),
     })),
-    ...(consumer === "" || messages.length === 0 ? {} : { failures, operation: done }),
+    ...(consumer === "" || messages.length === 0 ? {} : { failures, ...taking }),
   };
 }

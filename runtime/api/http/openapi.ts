@@ -345,6 +345,12 @@ const transactions = {
           most(limits.itemsPerPage),
         ),
         parameter("waitMs", "query", "How long to wait if there is no message.", number),
+        parameter(
+          "parkedInBatches",
+          "query",
+          "Whether an answer may have several parked messages. Each answer then has `operations` in place of `operation`.",
+          { type: "boolean" },
+        ),
       ],
       { 200: json("The messages, and the operation that takes them.", ref("messages")), default: problem },
     ),
