@@ -92,7 +92,26 @@ def test_later_messages_of_a_key_wait_behind_its_parked_message(sync_api: Alchem
         assert next_batch() == ["c"]
         again = {"parked": {"topic": topic.name, "consumer": "seller", "position": 1, "state": "again"}}
         nemcon.transact(lambda tx: tx.on(topic.at)._run(again))
-        assert sorted([next_batch(), next_batch()]) == [["a"], ["b"]]
+        assert next_batch() == ["a", "b"]
+
+
+def test_a_batch_of_parked_messages_that_fails_is_handled_one_by_one(sync_api: Alchemy, topic: Topic) -> None:
+    runs: list[str] = []
+
+    def check(messages: list[Message], _: object) -> None:
+        bodies = "".join(each.body for each in messages)
+        if messages[0].was_parked:
+            runs.append(bodies)
+        if bodies != "e" and ("b" in bodies or not messages[0].was_parked):
+            raise Regret
+
+    topic.publish(*"abcde")
+    with selling(sync_api, topic, check, attempts=1) as next_batch:
+        assert next_batch() == ["e"]
+        again = {"topic": topic.name, "consumer": "seller", "state": "again"}
+        nemcon.transact(lambda tx: tx._execute(topic.at, [{"parked": {**again, "position": at}} for at in range(1, 5)]))
+        assert sorted([next_batch(), next_batch()]) == [["a"], ["c", "d"]]
+    assert (runs, sold()) == (["abcd", "a", "b", "cd"], [*"acde"])
 
 
 def test_a_parked_message_that_fails_again_waits_for_the_next_retry(sync_api: Alchemy, topic: Topic) -> None:

@@ -47,16 +47,16 @@ class Attempt:
     def _used_share(self) -> float:
         return (time.monotonic() - self._started_at) / self._timeout_s
 
-    def run(self, participant: str, take: dict[str, Any], messages: list[dict[str, Any]]) -> Handled:
+    def run(self, participant: str, taking: list[dict[str, Any]], messages: list[dict[str, Any]]) -> Handled:
         def take_first(transaction: Transaction) -> None:
             """From then on no other worker can handle these messages."""
             self.transaction_id = transaction.id
             self._began_at_share = None
-            transaction.on(participant)._run(take)
+            transaction._execute(participant, taking)
 
         def read() -> list[Message]:
             self._began_at_share = self._used_share()
-            return [received(each, was_parked="parked" in take) for each in messages]
+            return [received(each, was_parked="parked" in taking[0]) for each in messages]
 
         def work(scope: Scope, ticket: str, transaction: Transaction) -> None:
             try:
@@ -80,7 +80,7 @@ class Attempt:
                 return Handled("failed", f"The messages were not handled within {self._timeout_s:g} s (timeout_s).")
             if not is_passing(error):
                 return Handled("failed", _reason_of(error), error)
-        return Handled("again", _reason_of(error), is_late=self._used_share() >= 1 / 2)
+        return Handled("again", _reason_of(error), error, is_late=self._used_share() >= 1 / 2)
 
 
 def _has_moved(error: Exception) -> bool:

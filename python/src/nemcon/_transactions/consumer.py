@@ -127,7 +127,7 @@ class Consumer:
     def _read(self, worker: str, wait_ms: int, hold_ms: int, timeout_s: float) -> dict[str, Any]:
         options = self._options
         query = {"at": options.at, "consumer": options.name, "worker": worker, "lanes": options.lanes or 0}
-        query |= {"limit": options.most, "waitMs": wait_ms, "holdMs": hold_ms}
+        query |= {"limit": options.most, "waitMs": wait_ms, "holdMs": hold_ms, "parkedInBatches": "true"}
         api = Api(self._url, timeout_s + wait_ms / 1000)
         return api.get(f"messages/{quote(options.topic, '')}?{urlencode(query)}")
 
@@ -164,13 +164,13 @@ class Consumer:
 
     def _handle_in_turn(self, batch: dict[str, Any]) -> None:
         """The lane of a slow thread comes again after HOLD_MS, and must not keep the others from their lanes."""
-        take = batch["operation"].get("take")
+        take = batch["operations"][0].get("take")
         lock = self._lane_locks.setdefault(take and take["lane"], threading.Lock())
         if not lock.acquire(timeout=1):
             return
         try:
             if take is None:
-                self._retry_parked(batch["operation"], batch["messages"])
+                self._retry_parked(batch["operations"], batch["messages"])
             else:
                 self._lanes = take["lanes"]
                 self._handle(take, batch["messages"], batch["failures"])
@@ -186,7 +186,7 @@ class Consumer:
         while messages and not self._is_stopped():
             some = messages[: 1 if is_one_by_one else self._size]
             through = take["through"] if len(some) == len(messages) else some[-1]["position"]
-            handled = self._attempt({"take": {**cursor, "through": through}}, some)
+            handled = self._attempt([{"take": {**cursor, "through": through}}], some)
             if handled.kind == "moved":
                 return
             if handled.kind == "again":
@@ -220,21 +220,35 @@ class Consumer:
             command = f"nemcon messages {options.topic} --at {options.at} --parked"
             warn("NEMCON_CONSUMER_NOTICE", f"{self._title} has parked message {position}. See {command}.")
 
-    def _retry_parked(self, done: dict[str, Any], messages: list[dict[str, Any]]) -> None:
-        """A message that fails again stays parked, with the new reason."""
+    def _retry_parked(self, done: list[dict[str, Any]], messages: list[dict[str, Any]]) -> None:
+        """
+        `done` has an operation for each message. One that fails again stays parked with the new reason, and the next
+        read leaves out its key.
+        """
+        is_one_by_one = False
         waits = 0
-        while not self._is_stopped():
-            handled = self._attempt(done, messages)
-            if handled.kind == "failed":
-                self._record({"parked": {**done["parked"], "state": "failed", "reason": handled.reason}})
-            if handled.kind != "again":
+        while messages and not self._is_stopped():
+            some = messages[: 1 if is_one_by_one else self._size]
+            handled = self._attempt(done[: len(some)], some)
+            waits = waits + 1 if handled.kind == "again" else 0
+            if handled.kind == "moved":
                 return
-            waits += 1
-            self._wait_out(handled.reason, waits)
+            if handled.kind == "again":
+                if handled.is_late:
+                    self._size = max(1, len(some) // 4)
+                self._wait_out(handled.reason, waits)
+            elif handled.kind == "taken":
+                self._size = min(2 * self._size, self._largest_size)
+                done, messages = done[len(some) :], messages[len(some) :]
+            elif len(some) > 1:
+                is_one_by_one = True
+            else:
+                self._record({"parked": {**done[0]["parked"], "state": "failed", "reason": handled.reason}})
+                return
 
-    def _attempt(self, take: dict[str, Any], messages: list[dict[str, Any]]) -> Handled:
+    def _attempt(self, taking: list[dict[str, Any]], messages: list[dict[str, Any]]) -> Handled:
         attempt = Attempt(self._source, self._handling, self._options.timeout_s)
-        handled = attempt.run(self._options.at, take, messages)
+        handled = attempt.run(self._options.at, taking, messages)
         if getattr(handled.error, "reason", None) == "TOO_MANY_OPERATIONS" and len(messages) > 1:
             self._size = self._largest_size = len(messages) // 2
             return Handled("again", handled.reason)
