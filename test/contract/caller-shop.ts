@@ -104,11 +104,16 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
   ]);
   if (!(await nemcon.start())) throw new Error(nemcon.stderr);
 
-  /** What the services have asked nemcon, and the paths whose next answers are lost, or become a page of another program. */
+  /**
+   * What the services have asked nemcon, and the paths whose next answers are lost, or become a page of another program.
+   * Once no more is to be lost, the next requests to the paths of `spoiled` get a body that nemcon refuses.
+   */
   const gateway = {
     paths: [] as string[],
+    repeats: [] as string[],
     lost: [] as string[],
     replaced: [] as string[],
+    spoiled: [] as string[],
     beforeReplacing: Promise.resolve(),
   };
   const settled = () => eventually("nothing is prepared", async () => (await server.prepared()).length === 0);
@@ -116,6 +121,7 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
     const { url = "", method, headers } = asked;
     const sent = request(`http://${nemconAt}${url}`, { method, headers }, (answer) => {
       gateway.paths.push(url);
+      gateway.repeats.push(`${url} ${String(headers["nemcon-repeat"])}`);
       if (gateway.lost[0] === url) return void (gateway.lost.shift(), response.destroy());
       if (gateway.replaced[0] === url)
         return void (
@@ -124,7 +130,10 @@ export async function openShop(build: BuildCaller, kind: "postgres" | "mysql") {
         );
       answer.pipe(response.writeHead(answer.statusCode!, answer.headers));
     });
-    asked.pipe(sent.on("error", () => response.destroy()));
+    sent.on("error", () => response.destroy());
+    if (gateway.lost.length > 0 || gateway.spoiled[0] !== url) return void asked.pipe(sent);
+    gateway.spoiled.shift();
+    void text(asked).then((body) => sent.end(body.replace('"leftMs"', '"lostMs"')));
   };
   /** The requests of a server without nemcon. Its handler may be replaced. */
   const plain = {

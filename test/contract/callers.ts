@@ -10,10 +10,12 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { NEVER_MS } from "../support/processes/processes.ts";
 import { shared } from "../support/shared.ts";
 import { openShop, startSecureServer, TRACE_ID, type BuildCaller } from "./caller-shop.ts";
 
 const add = (name: string) => `INSERT INTO item VALUES ('${name}')`;
+const END = "/v1/runs/end";
 const saying = (words: string) => expect.stringContaining(words);
 
 interface CallerOptions {
@@ -27,8 +29,6 @@ interface CallerOptions {
   readonly likeRuns?: number;
   /** Whether a named service's address may have a path. */
   readonly takesPaths?: boolean;
-  /** Whether it sends calls that nemcon would call futile, since its requests for tickets have no `setbacks`. */
-  readonly lacksSetbacks?: boolean;
 }
 
 /** @returns the services */
@@ -158,7 +158,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     });
   });
 
-  describe.skipIf(traits.lacksSetbacks)("a call that can't lead to a commit is not sent", () => {
+  describe("a call that can't lead to a commit is not sent", () => {
     const posts = () => shop().plain.requests.filter((each) => each.startsWith("POST"));
 
     test("the repeat of a deferred call, which would wait for the locks of its first try", async () => {
@@ -287,7 +287,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
   });
 
   test("a lost answer to the report is asked for again", async () => {
-    shop().gateway.lost.push("/v1/runs/end", "/v1/runs/end");
+    shop().gateway.lost.push(END, END);
     expect(await outcomeOf([add("a"), call("stock", add("b")), "HOOKS"])).toMatchObject({
       ended: "committed",
       runs: 1,
@@ -297,6 +297,55 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     expect(shop().gateway.lost).toEqual([]);
   });
 
+  test("a keyed begin whose answer is lost takes its key from its first copy", async () => {
+    const { gateway } = shop();
+    gateway.repeats.length = 0;
+    gateway.lost.push("/v1/runs");
+    const outcome = await outcomeOf([add("a"), call("stock", add("b"))], { key: "lost begin", attempts: 1 });
+    expect(outcome, outcome.detail).toMatchObject({ ended: "committed", runs: 1, items: "orders.a stock.b" });
+    const [first, second] = gateway.repeats.map((each) => each.split(" "));
+    expect(second!.slice(0, 2)).toEqual(first!.slice(0, 2));
+    expect(Number(second![2])).toBeGreaterThan(Number(first![2]));
+  });
+
+  test("a ticket whose answer is lost is asked for again, and given once", async () => {
+    // The next begin then brings no ticket for a call.
+    await outcomeOf([]);
+    shop().gateway.lost.push("/v1/runs/ticket");
+    const outcome = await outcomeOf([add("a"), call("stock", add("b"))], { attempts: 1 });
+    expect(outcome, outcome.detail).toMatchObject({ ended: "committed", items: "orders.a stock.b" });
+    expect(shop().gateway.lost).toEqual([]);
+  });
+
+  test("a service in the middle of a chain joins once if that answer is lost", async () => {
+    shop().plain.handle = async () => (shop().gateway.lost.push("/v1/runs"), [200, {}]);
+    const steps = [`OUTSIDE CALL ${shop().origins.outside}/`, call("stock", add("b"), call("billing", add("c")))];
+    const outcome = await outcomeOf(steps, { attempts: 1 });
+    expect(outcome, outcome.detail).toMatchObject({ ended: "committed", items: "stock.b billing.c" });
+    expect(shop().gateway.lost).toEqual([]);
+  });
+
+  test("a keyed result of many megabytes aborts at once, and the limit is named", async () => {
+    const options = { key: "large", value: "x".repeat(5_000_000), timeoutMs: NEVER_MS };
+    expect(await outcomeOf([add("a"), call("stock", add("b")), "HOOKS"], options)).toMatchObject({
+      detail: saying("at most 65536 characters"),
+      runs: 1,
+      hooks: "aborted;",
+      items: "",
+    });
+  });
+
+  test.for([
+    ["aborts at once", [], { ended: "NOT_JOINED", detail: saying("INVALID_REQUEST"), hooks: "aborted;", items: "" }],
+    ["keeps the commit of its first copy", [END], { ended: "committed", hooks: "committed;", items: "stock.b" }],
+  ] as const)("a report that is refused for good %s", async ([, lost, outcome]) => {
+    shop().gateway.lost.push(...lost);
+    shop().gateway.spoiled.push(END);
+    const steps = [call("stock", add("b")), "HOOKS"];
+    expect(await outcomeOf(steps, { timeoutMs: NEVER_MS })).toMatchObject({ ...outcome, runs: 1 });
+    expect(shop().gateway.spoiled).toEqual([]);
+  });
+
   test("if nemcon can't tell the outcome, the work's own database does, and without one it is unknown", async () => {
     const ends = [];
     for (const [steps, hasDatabase] of [
@@ -304,7 +353,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
       [[add("a"), call("stock", "STATUS 409")], true],
       [[call("stock", add("b"))], false],
     ] as const) {
-      shop().gateway.replaced.push("/v1/runs/end");
+      shop().gateway.replaced.push(END, END);
       const { ended, hooks, items } = await outcomeOf([...steps, ...(hasDatabase ? ["HOOKS"] : [])], { hasDatabase });
       ends.push([ended, hooks, items]);
     }
@@ -395,7 +444,7 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
       )) as [[string]];
       process.kill(Number(writer), "SIGSTOP");
       const numbersAreUsed = Promise.withResolvers<void>();
-      gateway.replaced.push("/v1/runs/end");
+      gateway.replaced.push(END, END);
       gateway.beforeReplacing = numbersAreUsed.promise;
       const order = shop().transact([add("a"), "HOOKS", ...awaitGate]);
       await isAskedFor();

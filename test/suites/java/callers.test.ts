@@ -28,7 +28,6 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
     };
     const shop = testCallers(build, kind, {
       overlaps: true,
-      lacksSetbacks: true,
       misconfigured: byTier({ quick: 1, ci: 1, soak: Number.POSITIVE_INFINITY }),
     });
 

@@ -26,6 +26,7 @@ settings.configure(
     ROOT_URLCONF=__name__,
     SECRET_KEY="test",
     ALLOWED_HOSTS=["*"],
+    DATA_UPLOAD_MAX_MEMORY_SIZE=None,
 )
 django.setup()
 
