@@ -317,6 +317,16 @@ export function testCallers(build: BuildCaller, kind: "postgres" | "mysql", trai
     expect(shop().gateway.lost).toEqual([]);
   });
 
+  test("a ticket that never comes is asked for until the deadline, and its call is not sent", async () => {
+    await outcomeOf([]);
+    shop().gateway.lost.push(...Array<string>(10_000).fill("/v1/runs/ticket"));
+    onTestFinished(() => void shop().gateway.lost.splice(0));
+    const outcome = await outcomeOf([add("a"), `TRY CALL ${answering([200])}/`], { attempts: 1, timeoutMs: 3_000 });
+    // A package gives up just before the deadline if no time is left for a pause.
+    expect(outcome, outcome.detail).toMatchObject({ ended: expect.toBeOneOf(["TIMEOUT", "NOT_JOINED"]), items: "" });
+    expect(shop().plain.requests).toEqual([]);
+  });
+
   test("a service in the middle of a chain joins once if that answer is lost", async () => {
     shop().plain.handle = async () => (shop().gateway.lost.push("/v1/runs"), [200, {}]);
     const steps = [`OUTSIDE CALL ${shop().origins.outside}/`, call("stock", add("b"), call("billing", add("c")))];
