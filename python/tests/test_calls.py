@@ -354,14 +354,14 @@ def test_each_named_path_needs_its_own_proof(gateway: Gateway, monkeypatch: Any)
 
 
 def test_a_route_takes_its_tickets_ahead_after_two_like_runs(gateway: Gateway, monkeypatch: Any) -> None:
-    send = Api.send
+    ask = Api.ask
     paths: list[str] = []
 
     def watched(api: Api, path: str, *rest: Any) -> Any:
         paths.append(path)
-        return send(api, path, *rest)
+        return ask(api, path, *rest)
 
-    monkeypatch.setattr(Api, "send", watched)
+    monkeypatch.setattr(Api, "ask", watched)
 
     def order(number: int, calls: str) -> tuple[int, list[str]]:
         paths.clear()
