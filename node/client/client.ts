@@ -16,7 +16,13 @@ import {
 import { hasTelemetry } from "../../runtime/base/telemetry/spans/index.ts";
 import type { TraceContext } from "../../runtime/base/telemetry/trace-context/index.ts";
 import { timeForServer } from "../../runtime/api/grpc/index.ts";
-import { answerWhenOf, withKeyHome, type MessageService, type TransactionStatus } from "../../runtime/api/index.ts";
+import {
+  answerWhenOf,
+  BeginCopies,
+  withKeyHome,
+  type MessageService,
+  type TransactionStatus,
+} from "../../runtime/api/index.ts";
 import { LONGEST_TIMER_MS } from "../../runtime/base/timers/index.ts";
 import { defaultBudget, RetryBudget } from "./connection/budget.ts";
 import { Consumer, type ConsumeOptions, type ConsumerPorts, type Handler } from "./messaging/consume.ts";
@@ -432,8 +438,9 @@ export class ConnectedClient {
       timeoutMs: timeForServer(deadline.leftMs),
       openTimeoutMs: whole === null ? 0 : timeForServer(whole.leftMs),
     });
+    const copies = new BeginCopies();
     const { answer, from } = await coordinators.call(
-      (transactions) => transactions.begin(deadline, request()),
+      (transactions) => copies.send(request(), (copy) => transactions.begin(deadline, copy)),
       deadline,
       null,
       { awaitsParticipant: true, purpose: "begin" },

@@ -3,6 +3,7 @@
 export type { AbortReason } from "../../protocols/index.ts";
 export * from "./json.ts";
 export { checkKeyHome, withKeyHome } from "./key-home.ts";
+export { BeginCopies } from "./lost-begins.ts";
 export { asNative, nativeReplyToJson } from "./native.ts";
 export * from "./outcome.ts";
 export * from "./reruns.ts";

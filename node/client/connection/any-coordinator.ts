@@ -4,6 +4,7 @@
  */
 
 import { NemconError } from "../../../runtime/base/errors/index.ts";
+import { BeginCopies } from "../../../runtime/api/index.ts";
 import { RemoteMessages, RemoteTransactions, type Connection } from "../../../runtime/api/grpc/index.ts";
 import {
   unknown,
@@ -79,14 +80,19 @@ export class AnyCoordinator implements TransactionService {
 
   /** The transaction is aborted if this program ends first: an application that crashes takes its sidecar with it. */
   begin(caller: Caller, request: BeginRequest): Promise<Begun> {
+    const copies = new BeginCopies();
     const ask = async (at: KnownCoordinator): Promise<Begun> => {
       const connected = await deadlineOf(caller).race(at.endpoint.connected(), at.endpoint.address);
       at.endpoint.stayShown();
-      const begun = await connected.begin(caller, request);
+      const begun = await copies.send(request, (copy) => connected.begin(caller, copy));
       if (begun.used === null) this.coordinators.learn(begun.transaction, at);
       return begun;
     };
-    return this.anywhere(caller, ask, "begin");
+    // The caller's own repeat would not know of the copy that may hold its key.
+    return this.anywhere(caller, ask, "begin").catch((thrown: unknown) => {
+      if (copies.unanswered === 0) throw thrown;
+      return this.anywhere(caller, ask, "begin");
+    });
   }
 
   /** Work runs once: it is sent on only where a coordinator does not have the transaction. */

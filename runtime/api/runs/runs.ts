@@ -16,11 +16,11 @@ import {
 import { aborted, unknown, withAnswer, type Aborted, type TransactionOutcome } from "../outcome.ts";
 import { afterAbort, NO_RUNS, type AbortedRun } from "../reruns.ts";
 import type { Caller, TransactionService } from "../transactions.ts";
+import { beforeEarlierCopies } from "../lost-begins.ts";
 import { RunOverlaps } from "./overlaps.ts";
 import type {
   CallTarget,
   CallTicket,
-  Repeat,
   RunBegin,
   RunEnded,
   RunOpened,
@@ -29,9 +29,6 @@ import type {
   RunTicketRequest,
 } from "./requests.ts";
 import { isFutile, verdictOn, type Objection } from "./verdict.ts";
-
-/** More than the way of a request and the difference of two servers' clocks usually come to. */
-const COPY_LEAD_MS = 100;
 
 export class Runs {
   private readonly service: TransactionService;
@@ -199,18 +196,6 @@ export class Runs {
       probe: this.proofs.needsProbe(participant, addressOf(run, request), ticket),
     };
   }
-}
-
-/**
- * An earlier copy of a begin may have taken the key, at any server, and nobody will end its transaction. So each copy counts
- * as older than those before it, which then give way (runtime/engine/locks/order.ts).
- *
- * @returns as `BeginRequest.since`
- */
-function beforeEarlierCopies(since: number, repeat?: Repeat): number {
-  if (repeat === undefined || repeat.unanswered === 0) return since;
-  const first = since === 0 ? (Date.now() - repeat.ageMs) * 1_000 : since;
-  return first - repeat.unanswered * COPY_LEAD_MS * 1_000;
 }
 
 function unlessBug(thrown: unknown): null {
