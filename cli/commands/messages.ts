@@ -40,7 +40,9 @@ function positionOrTime(text: string): Rewind["from"] {
   if (text === "now") return text;
   if (/^\d+$/.test(text)) return position(text);
   // Without a zone, this machine and the participant's may mean different moments.
-  if (/^\d{4}-\d\d-\d\d[T ][\d:.]+(?:Z|[+-]\d\d:\d\d)$/.test(text) && Date.parse(text) > 0) return new Date(text);
+  const day = /^(\d{4}-\d\d-\d\d)[T ][\d:.]+(?:Z|[+-]\d\d:\d\d)$/.exec(text)?.[1] ?? "";
+  // Date takes the 30th of February for a day in March.
+  if (Date.parse(text) > 0 && new Date(day).toJSON()?.startsWith(day)) return new Date(text);
   throw new InvalidArgumentError("Give a position, now, or a time with its zone, such as 2027-01-31T14:30:00Z.");
 }
 

@@ -2,7 +2,7 @@
 
 import { withCoordinator } from "../../node/client/connection/coordinator.ts";
 import type { StoredMessage } from "../../runtime/base/values/index.ts";
-import { exit } from "../../runtime/base/errors/index.ts";
+import { exit, usage } from "../../runtime/base/errors/index.ts";
 import { agreed } from "../operator/agree.ts";
 import { counted } from "../output.ts";
 import type { Shell } from "../shell.ts";
@@ -24,14 +24,20 @@ export async function rewind(shell: Shell, place: MessagesAt, { topic, consumer,
   const { output } = shell;
   const { status, known } = await consumerOf(shell, place, topic, consumer);
   const first = from === "now" ? null : await firstFrom(shell, place, topic, from, status.last);
+  if (first === null && from !== "now")
+    throw usage(
+      `${topic} keeps no message from there on, and ends at the position ${status.last}. To go on without any, give --rewind now.`,
+    );
   // Positions jump at a restore, so this may be too many.
   const most = first === null ? 0 : Math.min(status.last - first.position + 1, status.messages);
   const gone =
-    typeof from === "number" && first !== null && first.position > from ? "Earlier ones are no longer kept. " : "";
+    typeof from === "number" && first !== null && first.position > Math.max(1, from)
+      ? "Earlier ones are no longer kept. "
+      : "";
   const text =
     first === null
       ? `${consumer} gets no message of ${topic} again, and goes on where it is, also if a restore has stopped it.`
-      : `${consumer} gets the messages of ${topic} from the position ${first.position}, committed at ${new Date(first.atMs).toISOString()}. These are up to ${counted(most, "message")}, and ${Math.min(known.behind, most)} of them wait for it already. ${gone}${REPEATS}`;
+      : `${consumer} gets the messages of ${topic} from the position ${first.position}, committed at ${new Date(first.atMs).toISOString()}. That makes up to ${counted(most, "message")}, with ${Math.min(known.behind, most)} that it has not had yet. ${gone}${REPEATS}`;
   if (yes) output.note(text);
   // No record keeps a reason.
   else if ((await agreed(shell, { word: "rewind", text, unasked: text, reason: "rewind", yes })) === null) {

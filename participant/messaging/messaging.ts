@@ -102,26 +102,34 @@ export class Messaging {
   }
 
   private statusOf(topic: Omit<TopicStatus, "consumers">): TopicStatus {
-    const { tables, deliveries } = this.opened;
+    const { tables } = this.opened;
     const parked = tables.parkedCounts(topic.topic);
     const consumers = tables.consumers(topic.topic).map(({ consumer }) => ({
       consumer,
-      ...deliveries.status(topic.topic, consumer, topic.messages),
+      ...this.statusOfConsumer(topic.topic, consumer, topic.messages),
       parked: parked.get(consumer) ?? 0,
     }));
     return { ...topic, consumers };
+  }
+
+  /** A consumer that has stopped lacks a message, also if its cursors have passed all. */
+  private statusOfConsumer(topic: string, consumer: string, kept: number): ReturnType<Deliveries["status"]> {
+    const { tables, deliveries } = this.opened;
+    const status = deliveries.status(topic, consumer, kept);
+    return tables.stoppedForMs(topic, consumer) === null ? status : { ...status, behind: Math.max(1, status.behind) };
   }
 
   /** How far consumers are behind: so many of them, and first those that most likely need a person. */
   lags(most: number): ConsumerLag[] {
     const { tables, deliveries } = this.opened;
     return tables.neediestConsumers(most).map(({ topic, consumer, kept, parked }) => {
-      const { behind, workers, failures, nextPosition } = deliveries.status(topic, consumer, kept);
+      const { behind, workers, failures, nextPosition } = this.statusOfConsumer(topic, consumer, kept);
       const [oldest] =
         behind === 0
           ? []
           : tables.topics.read({ topic, lane: 0, lanes: 1 }, deliveries.takenBy(topic, consumer), 1).messages;
-      const oldestMs = oldest === undefined ? 0 : Math.max(0, this.options.clock.calendarMs() - oldest.atMs);
+      const waitedMs = oldest === undefined ? 0 : this.options.clock.calendarMs() - oldest.atMs;
+      const oldestMs = Math.max(waitedMs, tables.stoppedForMs(topic, consumer) ?? 0);
       return { topic, consumer, behind, parked, workers, failures, nextPosition, oldestMs };
     });
   }

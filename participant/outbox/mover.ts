@@ -53,6 +53,7 @@ export class OutboxMover {
   private notedReplacements = 0;
   /** The highest id that a restore may have brought back; null: no restore is being dealt with. */
   private restoredThrough: bigint | null = null;
+  private hasWarnedOfRestore = false;
   private trouble: {
     readonly sinceMs: number;
     logged: { readonly what: string; readonly atMs: number } | null;
@@ -124,7 +125,7 @@ export class OutboxMover {
 
   /** Deals with restores, and surveys the table if that is due. @returns false: the database takes no work */
   private async getReady(): Promise<boolean> {
-    const { table, restores, commit, isUp, log } = this.ports;
+    const { table, restores, commit, isUp } = this.ports;
     if (!restores.isRegistered && !restores.mustPark) await commit([], [restores.settling()]);
     const replacements = this.ports.replacements();
     if (replacements > this.notedReplacements) {
@@ -144,10 +145,7 @@ export class OutboxMover {
     this.parkedRows = parkedRows;
     this.backlog.noteRow(highestId, this.surveyedMs);
     if (isNewRestore) this.restoredThrough = highestId;
-    if (isNewRestore && highestId > 0n)
-      log.warn(
-        `A restore may have brought rows of the outbox ${table.name} back that were sent already, so its rows up to the id ${highestId} are parked ${table.parkedUnder(null)}, except those that an inbox would know by their nemconId. Delete those that have had their effect, and send the others by: ${table.releasing}`,
-      );
+    if (isNewRestore) this.hasWarnedOfRestore = false;
     return true;
   }
 
@@ -175,9 +173,16 @@ export class OutboxMover {
   }
 
   private async settleRestored(rows: readonly OutboxRow[]): Promise<void> {
-    const { isRepeatable } = this.ports;
+    const { table, isRepeatable, log } = this.ports;
     const repeatable = new Set(rows.filter((row) => row.kind === "message" && isRepeatable(row.message)));
-    if (repeatable.size < rows.length) await this.park(rows.filter((row) => !repeatable.has(row)));
+    if (repeatable.size < rows.length) {
+      if (!this.hasWarnedOfRestore)
+        log.warn(
+          `A restore may have brought rows of the outbox ${table.name} back that were sent already, so its rows up to the id ${this.restoredThrough} are parked ${table.parkedUnder(null)}, except those that an inbox would know by their nemconId. Delete those that have had their effect, and send the others by: ${table.releasing}`,
+        );
+      this.hasWarnedOfRestore = true;
+      await this.park(rows.filter((row) => !repeatable.has(row)));
+    }
     await this.move([...repeatable]);
   }
 

@@ -133,6 +133,7 @@ export class ConsumerWork {
   private dropNotes(consumer: KeyOf<"consumers">): void {
     const at = receiptsPlace({ sender: "", ...consumer });
     for (const { lock } of this.rows.view.fencesAt(at)) this.rows.put("fences", { at, lock }, null);
+    this.rows.view.noteStop(consumer, false);
     const { lastLostNumber: token } = this.rows.view;
     if (token > 0) this.rows.put("fences", rewoundKey(consumer), { token });
   }

@@ -103,6 +103,7 @@ export class ReceiptWork {
     const { lane, after, through, found, effects } = this.operation;
     const inbox = effects === "inbox" ? 1 : 0;
     const position = this.after(found);
+    this.rows.view.noteStop(this.operation, false);
     if (lane === RETRIES_LANE || effects === "shared") this.put({ position, needed: position, resume: through, inbox });
     else if (before !== null && this.isAllParked(before.position, after))
       this.put({ position, resume: Math.min(before.resume, this.firstOfBatch() - 1), inbox });
@@ -165,18 +166,16 @@ export class ReceiptWork {
   }
 
   /** @param from the position from which messages can come again; null: none is known */
-  private stop({ inbox }: Note, lacking: string, why: string, from: number | null): RefusedOperation {
+  private stop({ inbox, position }: Note, lacking: string, why: string, from: number | null): RefusedOperation {
     const { other, topic, consumer } = this.operation;
-    const rewind = command("messages", topic, "--at", this.rows.view.service, "--as", consumer, "--rewind");
-    const again = `${from ?? "a position or a time"} to deliver from there again`;
-    const ways =
-      inbox === 0 && this.laneText() !== ""
-        ? "now to go on without them. A position would also repeat the messages of the other lanes"
-        : `${again}, or with now to go on without them`;
-    return {
-      reason: "STATEMENT_REFUSED",
-      detail: `${other} has gone back, and lacks ${lacking}. ${why} Run ${rewind} with ${ways}.`,
-    };
+    const { view } = this.rows;
+    view.noteStop({ topic, consumer }, true);
+    const rewind = command("messages", topic, "--at", view.service, "--as", consumer, "--rewind");
+    // A rewind takes all lanes back, and only an inbox would skip the messages of the others.
+    const mayRewind = (inbox === 1 || this.laneText() === "") && (from ?? 0) <= position;
+    const again = mayRewind ? ` Or give it ${from ?? "a position or a time"}, to deliver from there again.` : "";
+    const detail = `${other} has gone back, and lacks ${lacking}. ${why} Repair their effects, and go on by ${rewind} now.${again}`;
+    return { reason: "STATEMENT_REFUSED", detail };
   }
 
   /** The receipt that follows one. */

@@ -98,6 +98,8 @@ export interface StoredTables {
   consumers(topic: string): readonly KeyOf<"consumers">[];
   /** A branch takes a consumer back to messages that it has found kept, so none is to be deleted for a while. */
   noteRewind(): void;
+  /** Lets operators see whether a consumer has stopped, until the participant restarts. */
+  noteStop(consumer: KeyOf<"consumers">, isStopped: boolean): void;
   /** The committed fences with this value of `at`. */
   fencesAt(at: string): readonly { readonly lock: string; readonly token: number }[];
   /** How long this participant has run, in milliseconds, over all its starts. A crash may lose the last of it. */
@@ -151,6 +153,10 @@ export class BranchView implements StoredTables {
 
   consumers(topic: string): readonly KeyOf<"consumers">[] {
     return this.stored.consumers(topic);
+  }
+
+  noteStop(consumer: KeyOf<"consumers">, isStopped: boolean): void {
+    this.stored.noteStop(consumer, isStopped);
   }
 
   noteRewind(): void {

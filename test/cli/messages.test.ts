@@ -136,7 +136,8 @@ test("a rewind says first what comes again, from a position or from a time", asy
   const { answer } = await run("messages", "orders", "--at", "shop", "--after", "1", "--limit", "1");
   expect(await rewind((answer as { at: string }).at, "--yes")).toMatchObject({ code: 0 });
   await expect.poll(behind).toBe("4");
-  expect(await rewind("2027-01-31 14:30")).toMatchObject({ code: 64, stderr: expect.stringContaining("its zone") });
+  for (const mistyped of ["2027-01-31 14:30", "2021-02-30T00:00:00Z", "2100-01-01T00:00:00Z", "99"])
+    expect(await rewind(mistyped, "--yes")).toMatchObject({ code: 64, stderr: expect.stringContaining("now") });
 });
 
 test("more topics than a page has are all listed, the largest first", async () => {

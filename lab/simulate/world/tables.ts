@@ -74,6 +74,7 @@ export function storedTables(tables: SimulatedTables, ageMs: number, service: st
     fencesAt: () => [],
     consumers: () => [],
     noteRewind: () => undefined,
+    noteStop: () => undefined,
     ...messagesIn(() => tables),
     last: (topic) => tables.topics.get(topic)?.last ?? 0,
   };

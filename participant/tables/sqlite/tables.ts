@@ -12,6 +12,7 @@ import {
 import {
   columnsOf,
   definitionsOf,
+  keyText,
   MessageOrder,
   NAME_BYTES,
   sizeOfMessage,
@@ -73,6 +74,7 @@ export class SqliteTables implements StoredTables {
   private readonly ofParked: SqliteParked;
   readonly order = new MessageOrder();
   private readonly statements = new Map<OwnTableName, Statements>();
+  private readonly stops = new Map<string, number>();
   private readonly nowMs: () => number;
   private readonly startedMs: number;
   private firstAgeMs = 0;
@@ -172,6 +174,17 @@ export class SqliteTables implements StoredTables {
   fencesAt(at: string): ReturnType<StoredTables["fencesAt"]> {
     this.fences ??= this.database.prepare("SELECT lock, token FROM main.nemcon_fences WHERE at = ?");
     return this.fences.all(at);
+  }
+
+  noteStop({ topic, consumer }: KeyOf<"consumers">, isStopped: boolean): void {
+    if (isStopped) this.stops.getOrInsert(keyText({ topic, consumer }), this.ageMs);
+    else this.stops.delete(keyText({ topic, consumer }));
+  }
+
+  /** For how long a consumer has been stopped; null: it is not. */
+  stoppedForMs(topic: string, consumer: string): number | null {
+    const sinceMs = this.stops.get(keyText({ topic, consumer }));
+    return sinceMs === undefined ? null : Math.floor(this.ageMs - sinceMs);
   }
 
   noteRewind(): void {

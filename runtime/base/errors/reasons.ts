@@ -44,7 +44,8 @@ const table = {
   CONSUMER_STOPPED: {
     meaning:
       "A database has gone back, and lacks the effects of messages that nemcon can't deliver again by itself. The consumer gets no further messages.",
-    remedy: "Repair the effects that the error names, and run its `nemcon messages --rewind`. Then start the workers.",
+    remedy:
+      "Repair the effects that the error names, and run its `nemcon messages --rewind`. Then start `consume` again.",
     code: code.failedPrecondition,
     exit: exit.failed,
     retryable: false,

@@ -73,7 +73,7 @@ test.each<[string, number, unknown]>([
   ["inbox 1, park 2, inbox 3, drop 2", 1, 1],
   ["alone 3, skip 4, alone 6", 3, 4],
   ["alone 2, alone 3, skip 4, alone 6", 2, stops("lacks the messages 3 to 6. Since then")],
-  ["alone 3, alone 6, skip 7", 3, stops("with 4 to deliver from there again")],
+  ["alone 3, alone 6, skip 7", 3, stops("Or give it 4, to deliver from there again")],
   ["alone 2, alone 3, park 4, alone 6, park 7", 2, 2],
   ["alone 3, park 4, alone 6", 3, 4],
   ["alone 3, park 4, retry 4, alone 6", 3, 4],
@@ -82,7 +82,7 @@ test.each<[string, number, unknown]>([
   ["alone 2, shared 3, alone 6", 2, stops("effects at other participants")],
   ["alone 2, shared 3, alone 6", 3, 3],
   ["inbox 2, inbox 3, skip 4, inbox 6, skip 7", 2, 2],
-  ["skip 2, inbox 3", 0, stops("with a position or a time")],
+  ["skip 2, inbox 3", 0, stops("give it a position or a time")],
   ["alone 3, alone 6, rewind 9", 3, 6],
   ["alone 3, alone 6, rewind 1, alone 2, alone 4", 2, 2],
   ["alone 3", 6, 6],
@@ -96,7 +96,9 @@ test.each<[string, number, unknown]>([
 test("only a home with an inbox goes back without a proof that its data has", () => {
   const settled = ["alone", "inbox"].map((each) => after(`${each} 3, ${each} 6`).settle(3, 0, "unproven"));
   expect(settled).toEqual([
-    stops("may still have their effects. Run nemcon messages t --at shop --as c --rewind with 4 "),
+    stops(
+      "may still have their effects. Repair their effects, and go on by nemcon messages t --at shop --as c --rewind now. Or give it 4,",
+    ),
     3,
   ]);
 });
@@ -166,7 +168,16 @@ test("a consumer stops for a retried message that its home lacks, and not for on
 test("a consumer stops and names the positions that its sender no longer keeps", async () => {
   const { shop, settle } = after("alone 3, alone 6", { messageKeepMs: 0 });
   await shop.pass(2_000);
-  expect(settle(3)).toMatch(/Those from 4 to 6 are no longer kept.*--as c --rewind with 7 to deliver/);
+  expect(settle(3)).toMatch(/Those from 4 to 6 are no longer kept.*--as c --rewind now\.$/);
+});
+
+test("a consumer that has stopped has a lag until it is rewound", async () => {
+  const { shop, settle } = after("alone 3, shared 9");
+  settle(3);
+  await shop.pass(61_000);
+  expect(shop.messaging.lags(1)).toMatchObject([{ behind: 1, oldestMs: 61_000 }]);
+  shop.run([{ kind: "rewind", ...place, after: 9 }]);
+  expect(shop.messaging.lags(1)).toMatchObject([{ behind: 0, oldestMs: 0 }]);
 });
 
 test("a consumer that has stopped keeps no handled message from being deleted", async () => {
