@@ -20,7 +20,10 @@ export function refusalWithoutTicket(options: EnlistOptions, path: string, heade
   const context = header(CONTEXT_HEADER.toLowerCase());
   if (isContextOfTransaction(context)) return PAST_PROXY;
   if (context === NO_TRANSACTION || openPrefixes(options).some((prefix) => path.startsWith(prefix))) return null;
-  warnOnce("NEMCON_UNMARKED_WRITE", `A request was refused. ${UNMARKED_DETAIL}`);
+  warnOnce(
+    "NEMCON_UNMARKED_WRITE",
+    `A request to ${JSON.stringify(path.replace(/\?.*/s, ""))} was refused. ${UNMARKED_DETAIL}`,
+  );
   return UNMARKED;
 }
 

@@ -138,7 +138,7 @@ final class Middleware
         ) {
             return $next($request);
         }
-        Log::error('A request was refused. ' . self::UNMARKED);
+        Log::error("A request to {$request->getPathInfo()} was refused. " . self::UNMARKED);
         $headers = ['Nemcon-Failure' => 'INVALID_REQUEST ' . self::UNMARKED, 'Content-Type' => 'text/plain'];
         return new Response(self::UNMARKED, 403, $headers);
     }

@@ -35,7 +35,7 @@ module Nemcon
       return request.serve { join(request, env) } if env.key?("HTTP_NEMCON_TICKET")
       return serve_read_only(request, env) if request.context.b.match?(TRANSACTION_CONTEXT)
 
-      unmarked_write?(env) ? refuse_unmarked : serve_plain(request, env)
+      unmarked_write?(env) ? refuse_unmarked(env["PATH_INFO"]) : serve_plain(request, env)
     end
 
     private
@@ -47,9 +47,9 @@ module Nemcon
       !Rails.configuration.nemcon.open?("#{env["SCRIPT_NAME"]}#{env["PATH_INFO"]}")
     end
 
-    def refuse_unmarked
+    def refuse_unmarked(path)
       minute = Time.now.to_i / 60
-      Log.error("A request was refused. #{UNMARKED}", nil) unless @minute_of_warning == minute
+      Log.error("A request to #{path.inspect} was refused. #{UNMARKED}", nil) unless @minute_of_warning == minute
       @minute_of_warning = minute
       [403, { "nemcon-failure" => "INVALID_REQUEST #{UNMARKED}", "content-type" => "text/plain" }, [UNMARKED]]
     end

@@ -55,7 +55,7 @@ def refusal_without_ticket(source: Source, path: str, header: Callable[[str], st
         return call.refuse_write()
     if header("nemcon-ticket") is not None or header("nemcon-context") == "none" or source.is_open(path):
         return None
-    warn("NEMCON_UNMARKED_WRITE", f"A request was refused. {UNMARKED}")
+    warn("NEMCON_UNMARKED_WRITE", f"A request to {path!r} was refused. {UNMARKED}")
     return UnmarkedWrite("INVALID_REQUEST", UNMARKED)
 
 

@@ -71,7 +71,7 @@ final class IncomingCall {
     }
     var minute = System.currentTimeMillis() / 60_000;
     if (MINUTE_OF_WARNING.getAndSet(minute) != minute) {
-      LOG.warn("A request was refused: " + UNMARKED.text());
+      LOG.warn("A request to " + path + " was refused: " + UNMARKED.text());
     }
     return Kind.UNMARKED;
   }
