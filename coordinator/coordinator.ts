@@ -70,6 +70,8 @@ export { coordinatorIdKnowledge, Ids };
 export interface CoordinatorOptions {
   readonly node: NodeId;
   readonly incarnation: number;
+  /** The incarnation with which the journal has begun. Default: 1. */
+  readonly firstIncarnation?: number;
   /** Those of its journal. Without them its ids begin at 1, and have no check. */
   readonly starts?: readonly IncarnationStart[];
   readonly times: Times;
@@ -144,7 +146,7 @@ export class Coordinator {
   constructor(options: CoordinatorOptions) {
     const { node, incarnation, times, clock, scheduler, random, journal, retention, observer } = options;
     this.options = options;
-    const { starts = [] } = options;
+    const { starts = [], firstIncarnation = 1 } = options;
     const start = starts.at(-1);
     this.ids = new Ids(node, incarnation, start === undefined ? 1 : firstSequenceOf(start));
     const isUp = (peer: NodeId): boolean => options.network.isUp(peer);
@@ -198,6 +200,7 @@ export class Coordinator {
     this.closed = new ClosedIds({
       node,
       incarnation,
+      firstIncarnation,
       engine: this.engine,
       groups: this.groups,
       ids: this.ids,
@@ -238,6 +241,7 @@ export class Coordinator {
     this.checks = new RequestChecks({
       node,
       incarnation,
+      firstIncarnation,
       starts,
       mostBranches,
       isInStore,

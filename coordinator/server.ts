@@ -159,6 +159,7 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
       allowUnsafe: config.protocol.unsafe === "allowed",
       acceptors: config.acceptors.map(parseNodeAddress).filter((member) => member !== null),
       starts: journal.starts,
+      firstIncarnation: host.firstIncarnation,
       times: { ...times, decisionMs: times.acknowledgementMs },
       defaultProtocol: defaultProtocol(config),
       retention: { ...outcomes, sweepMs: SWEEP_MS },

@@ -53,6 +53,8 @@ function valueOf(character: string): number {
 
 export interface Giver {
   readonly node: NodeId;
+  /** The tag of its journal, or 1. */
+  readonly firstIncarnation: number;
   /** Of its latest incarnations, the earliest first. */
   readonly starts: readonly IncarnationStart[];
   readonly ids: { wasGiven(id: TransactionId): boolean };
@@ -65,6 +67,7 @@ export function verdictOnId(id: TransactionId, giver: Giver): "sound" | "doubtfu
   if (fields === null) return "wrong";
   const { coordinator, incarnation, sequence, group } = fields;
   const isOwn = coordinator === giver.node;
+  if (isOwn && incarnation < giver.firstIncarnation) return "wrong";
   if (stepAt(sequence) === 1) {
     if (!isOwn || sequence >= CHECKED_BELOW) return "doubtful";
     // A transaction of an earlier release has no record if it was open at the upgrade, or is forgotten.

@@ -35,6 +35,7 @@ import type { Groups } from "../cluster/groups.ts";
 export interface EarlierIdsOptions {
   readonly node: NodeId;
   readonly incarnation: number;
+  readonly firstIncarnation: number;
   readonly engine: Engine;
   readonly groups: Pick<Groups, "hasUnnamedFrom">;
   readonly observer: Pick<Observer, "alarm">;
@@ -65,8 +66,8 @@ export class EarlierIds {
 
   /** The journal is replayed. @param decidesAlone without acceptors, the journal tells which own ids are closed */
   begin(decidesAlone: boolean): void {
-    const { node, incarnation, engine } = this.options;
-    if (decidesAlone) return;
+    const { node, incarnation, firstIncarnation, engine } = this.options;
+    if (decidesAlone || incarnation === firstIncarnation) return;
     this.left = unknownAfter(node, incarnation, engine.outcomes.watermark(node));
     this.keepRecovered(() => true);
   }

@@ -15,6 +15,7 @@ const UNCONFIRMED_RETRY_MS = 200;
 export interface ChecksOptions {
   readonly node: NodeId;
   readonly incarnation: number;
+  readonly firstIncarnation: number;
   /** How many branches a transaction may have. */
   readonly mostBranches: number;
   /** Whether a participant of this name has its journal in the coordinators' store. */

@@ -39,7 +39,7 @@ export interface Meta extends JournalIdentity {
   readonly format: number;
   /** The journal's id, a UUID made with it. */
   readonly log: string;
-  /** The number of starts so far, the current one included. */
+  /** Grows with each start. 0: the node has never started. */
   readonly incarnation: number;
   /** The starts of the latest incarnations, the earliest first. Peers compare them with what they have seen. */
   readonly starts: readonly IncarnationStart[];
@@ -74,6 +74,14 @@ export function withNextStart(meta: Meta, sequence: number, step: number): Meta 
   const incarnation = meta.incarnation + step;
   const starts = [...meta.starts, { incarnation, boot: randomInt(2 ** 32), sequence }].slice(-STARTS);
   return { ...meta, incarnation, starts };
+}
+
+/** An incarnation has four base-36 digits in an id. Tags lie in the lower half, and above what a count from 1 reaches. */
+const TAGS = { from: 36 ** 3, count: 17 * 36 ** 3 } as const;
+
+/** The first incarnation of a coordinator's journal. It tells that journal's ids from those of another cluster. */
+export function tagOf({ log }: Pick<Meta, "log">): number {
+  return TAGS.from + (crc32(log) % TAGS.count);
 }
 
 /** The rows of `nemcon_meta`. */

@@ -22,6 +22,7 @@ import {
   newMeta,
   TABLES,
   tablesOf,
+  tagOf,
   withNextStart,
   type JournalIdentity,
   type Meta,
@@ -50,6 +51,8 @@ export interface JournalOptions extends JournalIdentity {
   readonly outwaitsWriters?: boolean;
   /** true: an operator declared the journal complete, although its witness does not show it. */
   readonly acceptWitness?: boolean;
+  /** Whether the node gives out ids, so that a new journal counts its incarnations from its tag. Default: false. */
+  readonly givesIds?: boolean;
   /** Makes writes durable in place of the file, which is then a cache. Default: none. */
   readonly replication?: Replication | undefined;
   /** Whether an application's code runs in this process too, and may open the journal's files. Default: false. */
@@ -65,6 +68,8 @@ export interface OpenedJournal {
   /** The entries of all rows, in order. To be read once, before anything is written. */
   readonly replayed: Iterable<ReplayedRow>;
   readonly incarnation: number;
+  /** The journal's tag, or 1 if it has begun without one. */
+  readonly firstIncarnation: number;
   /** The node's name in the journal: the one asked for, or that of the node which now serves under it. */
   readonly node: NodeId;
   readonly succession: Succession | null;
@@ -200,7 +205,7 @@ function start(
       );
     }
     replication?.attach(database, found.end.sequence);
-    const meta = nextIncarnation(database, found, options.acceptWitness === true);
+    const meta = nextIncarnation(database, found, options);
     wal.run();
     space.look();
     writeHighWaterMark(seen, meta, found.end);
@@ -242,6 +247,7 @@ function start(
       journal,
       replayed: found.live?.rows() ?? replayOf(database),
       incarnation,
+      firstIncarnation: options.givesIds === true && incarnation >= tagOf(meta) ? tagOf(meta) : 1,
       node,
       succession,
       log,
@@ -291,11 +297,13 @@ function create(database: Database.Database, identity: JournalIdentity): Loaded 
   };
 }
 
-function nextIncarnation(database: Database.Database, { meta, end, madeFor }: Loaded, isAccepted: boolean): Meta {
+function nextIncarnation(database: Database.Database, { meta, end, madeFor }: Loaded, options: JournalOptions): Meta {
+  const step = meta.incarnation === 0 && options.givesIds === true ? tagOf(meta) : 1;
   // After an operator's acceptance, peers must not compare with starts that they saw of another copy.
-  const next = isAccepted
-    ? withNextStart({ ...meta, starts: [] }, end.sequence, ACCEPTED_INCARNATIONS)
-    : withNextStart(meta, end.sequence, 1);
+  const next =
+    options.acceptWitness === true
+      ? withNextStart({ ...meta, starts: [] }, end.sequence, ACCEPTED_INCARNATIONS)
+      : withNextStart(meta, end.sequence, step);
   database
     .transaction(() => {
       if (madeFor !== null) database.exec("DELETE FROM nemcon_journal");

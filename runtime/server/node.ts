@@ -64,6 +64,7 @@ export interface ServeOptions {
 export interface NodeHost {
   readonly node: string;
   readonly incarnation: number;
+  readonly firstIncarnation: number;
   /** `host:port` where others reach it. */
   readonly address: () => string;
   readonly log: Log;
@@ -183,6 +184,7 @@ export interface OpenedNode<Components extends NodeComponents = NodeComponents> 
   readonly node: string;
   readonly role: Role;
   readonly incarnation: number;
+  readonly firstIncarnation: number;
   readonly components: Components;
   readonly links: Links;
   readonly readiness: Readiness;
@@ -258,7 +260,7 @@ async function openBehind<R extends Role, Components extends NodeComponents>(
 ): Promise<OpenedNode<Components>> {
   const { software = `nemcon ${version()}`, keptWith = [] } = options;
   const opening = openNode(role, config, file, { log, onFatal, address, restoreCommand: options.restoreCommand });
-  const { journal, journalPort, replayed, incarnation, node, tracing } = opening;
+  const { journal, journalPort, replayed, incarnation, firstIncarnation, node, tracing } = opening;
   const open: { close(): unknown }[] = [opening];
   const closing = <Part extends { close(): unknown }>(part: Part): Part => {
     open.unshift(part);
@@ -326,6 +328,7 @@ async function openBehind<R extends Role, Components extends NodeComponents>(
         replicas: shared?.replicas ?? null,
         node,
         incarnation,
+        firstIncarnation,
         address,
         log,
         journal,
@@ -413,6 +416,7 @@ async function openBehind<R extends Role, Components extends NodeComponents>(
       role,
       names: [node, config.node],
       incarnation,
+      firstIncarnation,
       components,
       links,
       readiness,

@@ -17,6 +17,7 @@ export interface OpenNode {
   readonly journalPort: Journal;
   readonly replayed: OpenedJournal["replayed"];
   readonly incarnation: number;
+  readonly firstIncarnation: number;
   /** The node's name: the configured one, or that of the restored copy which serves under it. */
   readonly node: string;
   readonly succession: Succession | null;
@@ -78,7 +79,8 @@ export function openNode(
         }
       : { walBytes: CACHE_WAL_BYTES, faults: { ...faults, noSync: true as const }, replication };
   const opened = attempt(
-    () => openJournal({ file, own, cluster, node: config.node, role, hooks, ...storing }),
+    () =>
+      openJournal({ file, own, cluster, node: config.node, role, hooks, givesIds: role === "coordinator", ...storing }),
     (error) => withRestoreAdvice(error, self),
   );
   const { journal, replayed, incarnation, node, succession, log: logId } = opened;
@@ -96,6 +98,7 @@ export function openNode(
       journalPort: tracing?.tracer.journal(journal) ?? journal,
       replayed,
       incarnation,
+      firstIncarnation: opened.firstIncarnation,
       node,
       succession,
       logId,

@@ -218,7 +218,7 @@ export class ReplicaNodes<Components extends NodeComponents> {
         this.nodes.push(node);
         this.host.onNodesChanged();
         node.components.serving?.();
-        const isNew = node.role === "coordinator" && node.incarnation === 1;
+        const isNew = node.role === "coordinator" && node.incarnation === node.firstIncarnation;
         const ready = (): void => ((node.isReady = true), this.onLook());
         node.readiness.begin({ setServing: () => void (isNew ? setTimeout(ready, MEET_MS).unref() : ready()) });
       },

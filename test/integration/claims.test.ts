@@ -98,6 +98,9 @@ async function start(hasTls: boolean, callers = "") {
   };
 }
 
+/** An incarnation that no journal has reached. */
+const LATER = 35 * 36 ** 3;
+
 async function refuse(stranger: Stranger, reason = "JOURNAL_RESTORED"): Promise<void> {
   expect(await stranger.link()).toBeNull();
   stranger.write({ goodbye: { reason, message: "It is an old copy." } });
@@ -111,7 +114,7 @@ describe.each([
   test("stops no node by refusing it, and the coordinator tells nothing of earlier starts meanwhile", async () => {
     const cluster = await start(hasTls);
     await cluster.restart();
-    const earlier = transactionId("c1", 1, 7);
+    const earlier = transactionId("c1", cluster.engine().env.incarnation - 1, 7);
     expect(cluster.engine().mayTell(earlier)).toBe(true);
     for (const reason of ["JOURNAL_RESTORED", "IDENTITY_MISMATCH", "NODE_REPLACED", "PARTICIPANT_RETIRED"])
       for (const at of [cluster.address, cluster.bank.address]) await refuse(cluster.stranger(at), reason);
@@ -126,7 +129,7 @@ describe.each([
     const stranger = cluster.stranger(cluster.bank.address);
     expect(await stranger.link()).toBeNull();
     const body = { kind: "precommit", election: { round: 1, node: "liar" } } as const;
-    stranger.say([{ transaction: transactionId("c1", 9, 1), protocol: "3pc", body }]);
+    stranger.say([{ transaction: transactionId("c1", LATER, 1), protocol: "3pc", body }]);
     await expect.poll(() => [...cluster.errors, ...cluster.stopped]).toHaveLength(2);
     expect([cluster.errors, cluster.stopped]).toEqual([["bank lost-memory", "bank journal-disputed"], []]);
   });
@@ -136,7 +139,7 @@ describe.each([
     const stranger = cluster.stranger(cluster.address);
     expect(await stranger.link()).toBeNull();
     const question = {
-      transaction: transactionId("c1", 1, 1_000),
+      transaction: transactionId("c1", cluster.engine().env.incarnation, 1_000),
       protocol: "2pc",
       body: { kind: "inquire" },
     } as const;
@@ -150,7 +153,7 @@ describe.each([
     const acceptor = await cluster.startAcceptor();
     const [atBank, atAcceptor] = [cluster.stranger(cluster.bank.address), cluster.stranger(acceptor.address)];
     expect([await atBank.link(), await atAcceptor.link()]).toEqual([null, null]);
-    const [forged, own] = [transactionId("c1", 9, 1), transactionId("c1", 9, 2)];
+    const [forged, own] = [transactionId("c1", LATER, 1), transactionId("c1", LATER, 2)];
     atBank.say([
       { transaction: forged, protocol: "2pc", body: { kind: "decision", decision: "abort" } },
       { transaction: own, protocol: "3pc", body: { kind: "decision", decision: "abort" } },
@@ -210,8 +213,9 @@ test.each([
 test("without TLS, the refusal of a peer from before its start stops a coordinator", async () => {
   const cluster = await start(false);
   await refuse(cluster.stranger(cluster.address), "LINK_BROKEN");
+  const { incarnation } = cluster.engine().env;
   const restarted = cluster.restart();
-  await until(() => cluster.engine().env.incarnation === 2);
+  await until(() => cluster.engine().env.incarnation > incarnation);
   await refuse(cluster.stranger(cluster.address));
   await restarted;
   expect(cluster.stopped).toEqual(["c1 JOURNAL_RESTORED"]);

@@ -84,7 +84,7 @@ export class Measures {
 function pitchOf({ columns, rows }: Diagram): number {
   const needed = rows.flatMap((row) => {
     if (row.kind === "step") return row.marks.map((mark) => widthOf(pillOf(mark).text) + AROUND_PILL);
-    if (row.kind === "start") return [widthOf("starts, incarnation 10") + AROUND_PILL];
+    if (row.kind === "start") return [widthOf(`starts, incarnation ${Math.max(10, row.incarnation)}`) + AROUND_PILL];
     if (!("label" in row) || row.from === row.to) return [];
     return [(widthOf(row.label) + AROUND_LABEL) / Math.abs(row.from - row.to)];
   });

@@ -1,11 +1,15 @@
 /** No lookup tells a cut, mistyped or foreign id as aborted. */
 
-import { describe, expect, test } from "vitest";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { CHECKED_STEP, firstSequenceOf, mayHaveGiven, stepAt, verdictOnId } from "../../../coordinator/ids/check.ts";
 import { Ids } from "../../../coordinator/ids/ids.ts";
 import { transactionId, type ProtocolName } from "../../../protocols/index.ts";
 import { Outcomes, type IncarnationStart } from "../../../runtime/engine/index.ts";
 import { idInBlock } from "../../../runtime/api/grpc/index.ts";
+import { openJournal } from "../../../runtime/journal/index.ts";
 import { WITH_ACCEPTORS } from "../stage/cluster.ts";
 import { Stage } from "../stage/stage.ts";
 
@@ -75,6 +79,33 @@ test("an id of another cluster with the same names is not known, in the present 
   expect(told).toEqual(Array(4).fill("UNKNOWN_TRANSACTION"));
 });
 
+test("an id from before the journal's tag is not known, also when the first starts are no longer kept", async () => {
+  const [tag, boot] = [36 ** 3, 9];
+  const stageAt = (incarnation: number, firstIncarnation: number) =>
+    new Stage({ incarnation, firstIncarnation, starts: [{ incarnation, boot, sequence: 0 }] });
+  const stage = stageAt(tag + 200, tag);
+  const told = [];
+  for (const incarnation of [1, tag - 1, tag]) told.push(await toldOf(stage, stageAt(incarnation, 1).begin().id));
+  expect(told).toEqual(["UNKNOWN_TRANSACTION", "UNKNOWN_TRANSACTION", "aborted"]);
+});
+
+test("a coordinator's new journal counts from its tag, and one that has begun without a tag goes on", () => {
+  const folder = mkdtempSync(join(tmpdir(), "nemcon-tags-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const start = (name: string, givesIds = true) => {
+    const identity = { cluster: "", node: "c", role: "coordinator" } as const;
+    const options = { ...identity, file: join(folder, name), own: true, walBytes: 0, givesIds };
+    const { journal, incarnation, firstIncarnation } = openJournal(options);
+    journal.close();
+    return [firstIncarnation, incarnation];
+  };
+  const tags = ["a", "b", "c"].map((name) => start(name)[1]!);
+  expect(new Set(tags).size).toBeGreaterThan(1);
+  expect(start("a")).toEqual([tags[0], tags[0]! + 1]);
+  start("earlier", false);
+  expect(start("earlier")).toEqual([1, 2]);
+});
+
 describe("the verdict on an id without a record", () => {
   const starts = [
     { incarnation: 2, boot: 2 ** 29, sequence: 1_000 },
@@ -84,7 +115,7 @@ describe("the verdict on an id without a record", () => {
   const giverWith = (...kept: string[]) => {
     const outcomes = new Outcomes();
     for (const id of kept) outcomes.add(id, { protocol: "2pc", closed: { participants: [] }, atMs: 0 } as never);
-    return { node: "C", starts, ids: new Ids("C", 4, firstSequenceOf(starts[2]!)), outcomes };
+    return { node: "C", firstIncarnation: 1, starts, ids: new Ids("C", 4, firstSequenceOf(starts[2]!)), outcomes };
   };
   /** The id that comes so many after the first one of a start. */
   const idOf = (node: string, incarnation: number, boot: number, later = 0) =>
