@@ -30,6 +30,9 @@ jobs:
           - suite python
           - suite stacks
           - suite databases
+          - suite sqlite
+          - suite simulations
+          - suite released
           - suite sidecar
           - suite protocols
           - suite recovery

@@ -20,8 +20,8 @@ test.each([
   ["load", "test/suites/servers/load/million.test.ts"],
   ["processes", "test/suites/recovery/by-hand.test.ts"],
   ["models", "test/lab/explore/paxos-commit.test.ts"],
-  ["statements", "test/participant/differential.test.ts"],
-  ["schedules", "test/lab/simulate/databases-money.test.ts"],
+  ["statements", "test/suites/sqlite/differential.test.ts"],
+  ["schedules", "test/suites/simulations/databases-money.test.ts"],
   ["releases", "test/soak/upgrade.test.ts"],
   ["simulations", "--workload messages"],
   ["simulations", "--workload takeovers"],
@@ -79,7 +79,7 @@ function endedInHalfAnHour(seed: number, minutesOf: (kind: string) => number): s
 }
 
 test.each([0.1, 5, 60])("every long simulation runs in each soak of 30 minutes, if other jobs take %d", (minutes) => {
-  const files = globSync("test/{lab/simulate,conformance}/*.test.ts", { cwd: root }).filter((file) =>
+  const files = globSync("test/{lab/simulate,conformance,suites/simulations}/*.test.ts", { cwd: root }).filter((file) =>
     /\b(inSoak|byTier|brokenOverDatabases)\b/.test(readFileSync(join(root, file), "utf8")),
   );
   expect(files).toContain("test/lab/simulate/tickets.test.ts");

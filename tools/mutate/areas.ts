@@ -251,7 +251,12 @@ function resourceArea(folder: string, nearest: Readonly<Record<string, readonly 
 export const areas: Readonly<Record<string, Area>> = {
   protocols: {
     sources: ["protocols"],
-    tests: ["test/protocols", "test/coordinator/convoys", ...machines],
+    tests: [
+      "test/protocols",
+      "test/suites/simulations/explore/ballots.test.ts",
+      "test/coordinator/convoys",
+      ...machines,
+    ],
   },
   engine: {
     sources: ["runtime/engine", "participant/participant.ts"],

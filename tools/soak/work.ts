@@ -26,9 +26,11 @@ const patterns = {
   "long-lived": /load\/long-lived\./,
   kills: /kill-at-|suites\/.*\/(transfers|old-copies|pipeline)\./,
   load: /suites\/bench\/|suites\/.*\/(flood|million|overload|sidecar|streams)\.|participant\/retention/,
-  processes: /^test\/(suites|system|contract|released|cli|integration|repository|tools(?!\/spec))\//,
+  processes:
+    /^test\/(suites(?!\/(simulations|sqlite)\/)|system|contract|released|cli|integration|repository|tools(?!\/spec))\//,
   models: /explore\/|ballots|tools\/spec/,
-  statements: /^test\/participant\//,
+  statements: /^test\/(participant|suites\/sqlite)\//,
+  units: /^test\/(coordinator|runtime)\//,
   schedules: /./,
 } as const;
 

@@ -1,6 +1,6 @@
 /**
- * The suites: the tests that start many processes, or other languages' programs, each subject in a folder of
- * `test/suites/`. Every other test outside `test/soak/` belongs to the core.
+ * The suites: the tests that start many processes or other languages' programs, or search long, each subject in a
+ * folder of `test/suites/`. Every other test outside `test/soak/` belongs to the core.
  */
 
 import assert from "node:assert/strict";
@@ -61,6 +61,9 @@ export const suites: readonly Suite[] = [
     about: [...PACKAGES, LIBRARIES, ...JOINING, "sidecar/proxy", "lab/testing", "examples/proxy"],
   },
   { name: "databases", needs: [], about: ["participant", "runtime/databases", "runtime/journal"] },
+  { name: "sqlite", needs: [], about: ["participant", "protocols", "runtime", "proto"] },
+  { name: "simulations", needs: [], about: ["lab", "cli", "node/client", "sidecar", ...NODES] },
+  { name: "released", needs: [], about: ["cli", "node/client", ...NODES] },
   { name: "sidecar", needs: [], about: ["sidecar", "node/client", "cli", ...NODES] },
   { name: "protocols", needs: [], about: [...NODES, "tools/spec", "tools/spec.ts"] },
   { name: "recovery", needs: ["litestream"], about: ["cli", ...NODES] },

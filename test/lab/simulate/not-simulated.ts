@@ -11,7 +11,7 @@ export const notSimulated = [
   },
   {
     files: ["participant/lacking-votes.ts"],
-    tests: ["test/participant/lacking-votes.test.ts", "test/released/system/lacking-votes.test.ts"],
+    tests: ["test/participant/lacking-votes.test.ts", "test/suites/released/lacking-votes.test.ts"],
   },
   {
     files: ["participant/outbox/"],
@@ -203,7 +203,7 @@ export const notSimulated = [
       "test/runtime/journal/shared/",
       "test/suites/databases/shared-log.test.ts",
       "test/suites/replicas/",
-      "test/lab/simulate/takeovers.test.ts",
+      "test/suites/simulations/takeovers.test.ts",
     ],
   },
   {
@@ -283,7 +283,7 @@ export const notSimulated = [
       "test/participant/messaging/receipts.test.ts",
       "test/participant/messaging/messages.test.ts",
       "test/participant/messaging/parking.test.ts",
-      "test/lab/simulate/databases-messages.test.ts",
+      "test/suites/simulations/databases-messages.test.ts",
       "test/lab/testing/consume.test.ts",
       "test/suites/sidecar/messaging/messages.test.ts",
       "test/suites/sidecar/messaging/locks.test.ts",

@@ -1,4 +1,4 @@
-/** Services that join with tickets, in the simulator. Their planted bugs are in ../bugs.test.ts. */
+/** Services that join with tickets, in the simulator. Their planted bugs are in test/suites/simulations/bugs.test.ts. */
 import { expect, test } from "vitest";
 import { runBatch } from "../../../lab/simulate/batch.ts";
 import { runSchedule } from "../../../lab/simulate/run.ts";

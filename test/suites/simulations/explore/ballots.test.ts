@@ -1,7 +1,7 @@
 /** Whatever leaders compete, one value is chosen for each branch; and each error that §C.4 and §C.11 warn of breaks that. */
 
 import { describe, expect, test } from "vitest";
-import { explore } from "../../../lab/index.ts";
+import { explore } from "../../../../lab/index.ts";
 import {
   acceptanceWithoutPromise,
   closedForPhaseOne,
@@ -11,11 +11,11 @@ import {
   starAlwaysWins,
   starIgnored,
   voteAfterPromise,
-} from "../../../lab/bugs/paxos-commit.ts";
-import { envOf } from "../../../lab/simulate/setting.ts";
-import { BALLOT_ZERO, protocols, proposalsAfter, type Ballot, type Message } from "../../../protocols/index.ts";
-import { CompetingBallots, type AcceptorMachine, type BallotModel } from "./ballots.ts";
-import { inSoak } from "../../support/counts.ts";
+} from "../../../../lab/bugs/paxos-commit.ts";
+import { envOf } from "../../../../lab/simulate/setting.ts";
+import { BALLOT_ZERO, protocols, proposalsAfter, type Ballot, type Message } from "../../../../protocols/index.ts";
+import { CompetingBallots, type AcceptorMachine, type BallotModel } from "../../../protocols/paxos-commit/ballots.ts";
+import { inSoak } from "../../../support/counts.ts";
 
 type Size = readonly [model: BallotModel, distinct: number];
 

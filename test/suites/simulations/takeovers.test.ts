@@ -1,4 +1,4 @@
-/** Replicas over a shared journal, in virtual time. Their planted bugs are in ../bugs.test.ts. */
+/** Replicas over a shared journal, in virtual time. Their planted bugs are in bugs.test.ts. */
 import { expect, test } from "vitest";
 import { runTakeoverBatch, runTakeovers } from "../../../lab/takeovers/index.ts";
 import { firstSeed, inCi, inSoak } from "../../support/counts.ts";

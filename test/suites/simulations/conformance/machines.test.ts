@@ -1,10 +1,10 @@
 /** The contract of a machine (docs/internals/architecture.md), held for every protocol of the registry over what random schedules meet. */
 import { isDeepStrictEqual } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
-import type { NoStateReason, OutcomeRow, Input, LogRecord, Step, Timer } from "../../protocols/index.ts";
-import { names } from "../../lab/simulate/capabilities.ts";
-import { kindOf, type Met, walk } from "./walk.ts";
-import { byTier } from "../support/counts.ts";
+import type { NoStateReason, OutcomeRow, Input, LogRecord, Step, Timer } from "../../../../protocols/index.ts";
+import { names } from "../../../../lab/simulate/capabilities.ts";
+import { kindOf, type Met, walk } from "../../../conformance/walk.ts";
+import { byTier } from "../../../support/counts.ts";
 
 const SEEDS = byTier({ quick: 15, ci: 15, soak: 400 });
 const ID = "C.0001.00000001";

@@ -1,15 +1,15 @@
 /** The judges see every planted bug in the schedule of a kept seed, which the shipped machines pass. */
 import { expect, test } from "vitest";
-import type { Bug } from "../../lab/bugs/bug.ts";
-import { bugs, withBug } from "../../lab/bugs/plant.ts";
-import { takeoverBugs } from "../../lab/bugs/takeovers.ts";
-import { found, type RuleName } from "../../lab/simulate/checks/judges.ts";
-import { runSchedule } from "../../lab/simulate/run.ts";
-import { drawSchedule } from "../../lab/simulate/schedule/schedule.ts";
-import type { Schedule } from "../../lab/simulate/schedule/scheduled.ts";
-import { runTakeovers } from "../../lab/takeovers/index.ts";
-import { inCi } from "../support/counts.ts";
-import { keptSeed } from "./kept-seeds.ts";
+import type { Bug } from "../../../lab/bugs/bug.ts";
+import { bugs, withBug } from "../../../lab/bugs/plant.ts";
+import { takeoverBugs } from "../../../lab/bugs/takeovers.ts";
+import { found, type RuleName } from "../../../lab/simulate/checks/judges.ts";
+import { runSchedule } from "../../../lab/simulate/run.ts";
+import { drawSchedule } from "../../../lab/simulate/schedule/schedule.ts";
+import type { Schedule } from "../../../lab/simulate/schedule/scheduled.ts";
+import { runTakeovers } from "../../../lab/takeovers/index.ts";
+import { inCi } from "../../support/counts.ts";
+import { keptSeed } from "../../lab/kept-seeds.ts";
 
 function scheduleOf({ protocol, mixed, workload, faults }: Bug, seed: number): Schedule {
   return drawSchedule(mixed === true ? "mixed" : protocol, seed, {

@@ -5,13 +5,19 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
-import type { ResourceAnswer } from "../../../../runtime/engine/index.ts";
-import { unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.ts";
-import { Bench, describeAnswer, id, sql, voteOf } from "./bench.ts";
-import { Dice, randomShape, type RandomStatement, randomStatement, type Shape } from "./generate.ts";
-import { plainShape, plainStatement } from "./generate-points.ts";
-import { contents, isSchema, show } from "./plain.ts";
-import { byTier, firstSeed } from "../../../support/counts.ts";
+import type { ResourceAnswer } from "../../../runtime/engine/index.ts";
+import { unpackRedo } from "../../../participant/resources/sqlite/rows/redo.ts";
+import { Bench, describeAnswer, id, sql, voteOf } from "../../participant/resources/sqlite/bench.ts";
+import {
+  Dice,
+  randomShape,
+  type RandomStatement,
+  randomStatement,
+  type Shape,
+} from "../../participant/resources/sqlite/generate.ts";
+import { plainShape, plainStatement } from "../../participant/resources/sqlite/generate-points.ts";
+import { contents, isSchema, show } from "../../participant/resources/sqlite/plain.ts";
+import { byTier, firstSeed } from "../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_WAYS_RUNS"] ?? byTier({ quick: 5, ci: 6, soak: 50 }));
 const first = Number(process.env["NEMCON_WAYS_SEED"] ?? firstSeed);

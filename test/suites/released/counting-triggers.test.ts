@@ -3,9 +3,9 @@
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { freshDirectory } from "../../cli/nemcon.ts";
-import { ReleaseCluster } from "../data/cluster.ts";
-import { unpackFixture } from "../data/fixture.ts";
-import { APPLIED } from "../data/work.ts";
+import { ReleaseCluster } from "../../released/data/cluster.ts";
+import { unpackFixture } from "../../released/data/fixture.ts";
+import { APPLIED } from "../../released/data/work.ts";
 
 const TABLES_WITH_TRIGGERS = "SELECT DISTINCT lower(tbl_name) FROM sqlite_schema WHERE type = 'trigger' ORDER BY 1";
 

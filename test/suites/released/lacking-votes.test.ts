@@ -8,10 +8,10 @@ import { connect } from "../../../node/client/index.ts";
 import { describeJournal } from "../../../runtime/journal/index.ts";
 import { nemcon } from "../../cli/nemcon.ts";
 import { isMissing, serverKinds, startServer, type DatabaseServer } from "../../support/database-servers.ts";
-import { ReleaseCluster } from "../data/cluster.ts";
-import { LACKING_VOTES, unpackFixture } from "../data/fixture.ts";
-import { loadDatabase } from "../data/server-dump.ts";
-import { APPLIED } from "../data/work.ts";
+import { ReleaseCluster } from "../../released/data/cluster.ts";
+import { LACKING_VOTES, unpackFixture } from "../../released/data/fixture.ts";
+import { loadDatabase } from "../../released/data/server-dump.ts";
+import { APPLIED } from "../../released/data/work.ts";
 
 const servers = new Map<(typeof serverKinds)[number], DatabaseServer>();
 let copies = 0;

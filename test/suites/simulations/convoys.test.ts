@@ -1,4 +1,4 @@
-/** Convoys in the simulator, with and without keys. test/lab/bugs.test.ts has their planted bugs. */
+/** Convoys in the simulator, with and without keys. test/suites/simulations/bugs.test.ts has their planted bugs. */
 
 import { expect, test } from "vitest";
 import type { Coordinator } from "../../../coordinator/coordinator.ts";

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { nemcon } from "./nemcon.ts";
+import { nemcon } from "../../cli/nemcon.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "nemcon-simulate-"));
 afterAll(() => rmSync(directory, { recursive: true }));

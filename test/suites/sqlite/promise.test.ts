@@ -6,11 +6,11 @@
  */
 
 import { expect, onTestFinished, test } from "vitest";
-import { unpackRedo } from "../../../../participant/resources/sqlite/rows/redo.ts";
-import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "./bench.ts";
-import { Dice, randomShape, randomStatement, type Shape } from "./generate.ts";
-import { isSchema, show } from "./plain.ts";
-import { byTier, firstSeed } from "../../../support/counts.ts";
+import { unpackRedo } from "../../../participant/resources/sqlite/rows/redo.ts";
+import { Bench, describeAnswer, id, redoOf, resultsOf, sql, voteOf } from "../../participant/resources/sqlite/bench.ts";
+import { Dice, randomShape, randomStatement, type Shape } from "../../participant/resources/sqlite/generate.ts";
+import { isSchema, show } from "../../participant/resources/sqlite/plain.ts";
+import { byTier, firstSeed } from "../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_PROMISE_RUNS"] ?? byTier({ quick: 10, ci: 10, soak: 200 }));
 const first = Number(process.env["NEMCON_PROMISE_SEED"] ?? firstSeed);

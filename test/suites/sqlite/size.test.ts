@@ -2,8 +2,8 @@
 
 import v8 from "node:v8";
 import { beforeEach, expect, test, vi } from "vitest";
-import { type Bench, describeAnswer, id, sql } from "./bench.ts";
-import { openBench } from "./open-bench.ts";
+import { type Bench, describeAnswer, id, sql } from "../../participant/resources/sqlite/bench.ts";
+import { openBench } from "../../participant/resources/sqlite/open-bench.ts";
 
 const REFUSED = /^LIMIT_EXCEEDED: .*--max-old-space-size/;
 const MEGABYTE = "x".repeat(1_000_000);

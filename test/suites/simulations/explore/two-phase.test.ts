@@ -1,13 +1,13 @@
 /** The shipped two-phase commit, exhausted under faults; and what the papers warn of is found where it is planted. */
 
 import { describe, expect, test } from "vitest";
-import { exploreMachines, modelOf, type Model } from "../../../lab/index.ts";
-import { noFaults } from "../../../lab/explore/machines/model.ts";
-import type { ProtocolName } from "../../../protocols/index.ts";
-import { wrapped, type Wrapped } from "../../../lab/bugs/machines.ts";
-import { bugNamed } from "../../../lab/bugs/plant.ts";
-import { asynchronous, unforced } from "./bent.ts";
-import { inSoak } from "../../support/counts.ts";
+import { exploreMachines, modelOf, type Model } from "../../../../lab/index.ts";
+import { noFaults } from "../../../../lab/explore/machines/model.ts";
+import type { ProtocolName } from "../../../../protocols/index.ts";
+import { wrapped, type Wrapped } from "../../../../lab/bugs/machines.ts";
+import { bugNamed } from "../../../../lab/bugs/plant.ts";
+import { asynchronous, unforced } from "../../../lab/explore/bent.ts";
+import { inSoak } from "../../../support/counts.ts";
 
 type Row = readonly [protocol: ProtocolName, participants: number, crashes: number, distinct: number, depth: number];
 

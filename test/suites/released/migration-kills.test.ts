@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { inSoak } from "../../support/counts.ts";
-import { killAtEachWrite, strace } from "../data/kills.ts";
+import { killAtEachWrite, strace } from "../../released/data/kills.ts";
 
 test.skipIf(strace === null).each([
   ["sqlite", inSoak ? 1 : 17],

@@ -9,8 +9,8 @@
  */
 
 import { expect, test } from "vitest";
-import { byTier, firstSeed } from "../../../support/counts.ts";
-import { runOverSchemas } from "./run.ts";
+import { byTier, firstSeed } from "../../support/counts.ts";
+import { runOverSchemas } from "../../lab/simulate/schemas/run.ts";
 
 const runs = Number(process.env["NEMCON_SCHEMAS_RUNS"] ?? byTier({ quick: 4, ci: 10, soak: 1_000 }));
 

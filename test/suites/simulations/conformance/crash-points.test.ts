@@ -3,14 +3,14 @@
  * kept and lost, and at each millisecond of the run (in CI at every eleventh). Whatever the protocol, the rules hold and everything ends.
  */
 import { describe, expect, test } from "vitest";
-import type { ProtocolName } from "../../protocols/index.ts";
-import type { Tail } from "../../lab/simulate/world/disk.ts";
-import { Judges } from "../../lab/simulate/checks/judges.ts";
-import type { CrashPoint } from "../../lab/simulate/world/journal.ts";
-import { C, type StorageKind } from "../../lab/simulate/setting.ts";
-import { World } from "../../lab/simulate/world/world.ts";
-import { type Capabilities, capabilitiesOf, names } from "../../lab/simulate/capabilities.ts";
-import { byTier, inCi } from "../support/counts.ts";
+import type { ProtocolName } from "../../../../protocols/index.ts";
+import type { Tail } from "../../../../lab/simulate/world/disk.ts";
+import { Judges } from "../../../../lab/simulate/checks/judges.ts";
+import type { CrashPoint } from "../../../../lab/simulate/world/journal.ts";
+import { C, type StorageKind } from "../../../../lab/simulate/setting.ts";
+import { World } from "../../../../lab/simulate/world/world.ts";
+import { type Capabilities, capabilitiesOf, names } from "../../../../lab/simulate/capabilities.ts";
+import { byTier, inCi } from "../../../support/counts.ts";
 
 type Begin = (world: World) => void;
 

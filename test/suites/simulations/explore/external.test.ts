@@ -1,11 +1,11 @@
 /** The shipped machines in front of a database that answers later, and that commits outside the journal. */
 
 import { expect, test } from "vitest";
-import { wrapped } from "../../../lab/bugs/machines.ts";
-import { exploreMachines, type Model } from "../../../lab/index.ts";
-import type { ProtocolName } from "../../../protocols/index.ts";
-import { asynchronous, unforced } from "./bent.ts";
-import { inSoak } from "../../support/counts.ts";
+import { wrapped } from "../../../../lab/bugs/machines.ts";
+import { exploreMachines, type Model } from "../../../../lab/index.ts";
+import type { ProtocolName } from "../../../../protocols/index.ts";
+import { asynchronous, unforced } from "../../../lab/explore/bent.ts";
+import { inSoak } from "../../../support/counts.ts";
 
 type Row = readonly [protocol: ProtocolName, crashes: number, changes: Partial<Model>];
 

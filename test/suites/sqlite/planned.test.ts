@@ -2,9 +2,19 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { afterEach, expect, test } from "vitest";
-import type { PreparePath } from "../../../../participant/resources/sqlite/options.ts";
-import { Bench, describeAnswer, id, redoOf, resultsOf, sql, type Sql, voteOf, type Ways } from "./bench.ts";
-import { contents, openPlain, runPlain, showResult } from "./plain.ts";
+import type { PreparePath } from "../../../participant/resources/sqlite/options.ts";
+import {
+  Bench,
+  describeAnswer,
+  id,
+  redoOf,
+  resultsOf,
+  sql,
+  type Sql,
+  voteOf,
+  type Ways,
+} from "../../participant/resources/sqlite/bench.ts";
+import { contents, openPlain, runPlain, showResult } from "../../participant/resources/sqlite/plain.ts";
 
 let bench: Bench | null = null;
 afterEach(() => {

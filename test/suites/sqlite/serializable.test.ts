@@ -6,12 +6,26 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
-import type { ResourceAnswer } from "../../../../runtime/engine/index.ts";
-import { Bench, describeAnswer, id, resultsOf, sql, voteOf, type Ways } from "./bench.ts";
-import { Dice, randomShape, randomStatement, type RandomStatement, type Shape } from "./generate.ts";
-import { plainShape, plainStatement } from "./generate-points.ts";
-import { contents, openWatched, show, showResult } from "./plain.ts";
-import { byTier, firstSeed } from "../../../support/counts.ts";
+import type { ResourceAnswer } from "../../../runtime/engine/index.ts";
+import {
+  Bench,
+  describeAnswer,
+  id,
+  resultsOf,
+  sql,
+  voteOf,
+  type Ways,
+} from "../../participant/resources/sqlite/bench.ts";
+import {
+  Dice,
+  randomShape,
+  randomStatement,
+  type RandomStatement,
+  type Shape,
+} from "../../participant/resources/sqlite/generate.ts";
+import { plainShape, plainStatement } from "../../participant/resources/sqlite/generate-points.ts";
+import { contents, openWatched, show, showResult } from "../../participant/resources/sqlite/plain.ts";
+import { byTier, firstSeed } from "../../support/counts.ts";
 
 const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 8, ci: 10, soak: 50 }));
 const first = Number(process.env["NEMCON_SERIAL_SEED"] ?? firstSeed);

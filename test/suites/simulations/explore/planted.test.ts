@@ -4,10 +4,10 @@
  */
 
 import { describe, expect, test } from "vitest";
-import { withinBudgets } from "../../../lab/explore/machines/budgets.ts";
-import { exploreMachines } from "../../../lab/explore/machines/index.ts";
-import { bugNamed, bugs, plantedModel } from "../../../lab/bugs/plant.ts";
-import { byTier, inSoak } from "../../support/counts.ts";
+import { withinBudgets } from "../../../../lab/explore/machines/budgets.ts";
+import { exploreMachines } from "../../../../lab/explore/machines/index.ts";
+import { bugNamed, bugs, plantedModel } from "../../../../lab/bugs/plant.ts";
+import { byTier, inSoak } from "../../../support/counts.ts";
 
 /** What is broken first, among how many states, and after how many steps. */
 type Found = readonly [bug: string, rule: string, distinct: number, steps: number];

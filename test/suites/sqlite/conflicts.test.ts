@@ -1,7 +1,7 @@
 /** Two branches of one file at once: who must wait for whom, and who need not. */
 
 import { afterEach, describe, expect, test } from "vitest";
-import { Bench, describeAnswer, id, redoOf, sql, type Sql, voteOf } from "./bench.ts";
+import { Bench, describeAnswer, id, redoOf, sql, type Sql, voteOf } from "../../participant/resources/sqlite/bench.ts";
 
 let bench: Bench | null = null;
 afterEach(() => {

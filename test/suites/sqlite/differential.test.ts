@@ -6,9 +6,17 @@
 
 import SqliteDatabase from "better-sqlite3";
 import { expect, test } from "vitest";
-import type { OperationFunction } from "../../participant/index.ts";
-import { real, type BranchOperation } from "../../runtime/base/values/index.ts";
-import { Bench, describeAnswer, id, resultsOf, sql, voteOf, type Ways } from "./resources/sqlite/bench.ts";
+import type { OperationFunction } from "../../../participant/index.ts";
+import { real, type BranchOperation } from "../../../runtime/base/values/index.ts";
+import {
+  Bench,
+  describeAnswer,
+  id,
+  resultsOf,
+  sql,
+  voteOf,
+  type Ways,
+} from "../../participant/resources/sqlite/bench.ts";
 import {
   Dice,
   hasBrokenText,
@@ -17,7 +25,7 @@ import {
   type RandomStatement,
   type Shape,
   wideShape,
-} from "./resources/sqlite/generate.ts";
+} from "../../participant/resources/sqlite/generate.ts";
 import {
   contents,
   holdsOtherText,
@@ -26,8 +34,8 @@ import {
   runPlain,
   show,
   showResult,
-} from "./resources/sqlite/plain.ts";
-import { byTier, firstSeed } from "../support/counts.ts";
+} from "../../participant/resources/sqlite/plain.ts";
+import { byTier, firstSeed } from "../../support/counts.ts";
 
 const runs = Number(process.env["DIFFERENTIAL_RUNS"] ?? byTier({ quick: 4, ci: 4, soak: 300 }));
 const first = Number(process.env["DIFFERENTIAL_SEED"] ?? firstSeed);
