@@ -12,7 +12,7 @@ import type { LogLine, StoreRestoreReport } from "./store-restore.ts";
 const USUAL_FIELDS = ["level", "time", "pid", "component", "node", "msg", "alarm", "transaction"];
 
 const LOST_WITH_THEM =
-  "A restored SQLite file has also lost the idempotency keys of the transactions that it lacks, so a retry of one would repeat its work in the other files. If one was a consumer's batch, its messages may count as handled although their rows are lost.";
+  "A restored SQLite file has also lost the idempotency keys of the transactions that it lacks, so a retry of one would repeat its work in the other files.";
 const IN_DOUBT =
   "They keep their locks. End each one that stays in doubt after the start, once at each participant that holds it: nemcon operator resolve ID --at NAME@ADDRESS --decision abort";
 

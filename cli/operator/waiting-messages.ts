@@ -35,7 +35,7 @@ function positionLines({ service, positions = [] }: Waiting): string[] {
   const lines = positions.map(({ topic, position, sender, consumer }) =>
     consumer === undefined
       ? `The copy has its topic ${topic} up to the position ${position}. Later messages of ${service} that their consumers had not handled are lost.`
-      : `The copy has the effects of ${sender}/${topic} up to the position ${position}, for the consumer ${consumer}. That consumer gets the later messages again, or stops and says why. What its handler then writes into an outbox is sent again.`,
+      : `The copy has the effects of ${sender}/${topic} up to the position ${position}, for the consumer ${consumer}. That consumer gets the later messages again, or stops and says why, so repair none of its rows unless it stops. What its handler then writes into an outbox is sent again.`,
   );
   const more = lines.length - MOST_POSITIONS;
   return more > 0 ? [...lines.slice(0, MOST_POSITIONS), `--json lists ${more} further positions.`] : lines;
