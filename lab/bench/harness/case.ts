@@ -10,6 +10,8 @@ export interface CaseLoad {
   readonly size: number;
   /** Whether all transactions change one row. */
   readonly isHot: boolean;
+  /** So many transactions arrive at random moments, whatever is in flight. Default: each answer begins the next one. */
+  readonly perSecond?: number;
 }
 
 export interface TurnDemand extends CaseLoad {
@@ -46,7 +48,7 @@ export interface BenchCase {
   readonly subject: Way;
   readonly baseline: Way;
   /** Default: the rate. */
-  readonly compares?: "rate" | "p50";
+  readonly compares?: "rate" | "p50" | "p99";
   /** The ratio that it should reach. Default: it has none. */
   readonly target?: number;
   /** A further figure: the subject's reruns of a transaction, and the most that there should be. */

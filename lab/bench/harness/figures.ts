@@ -38,8 +38,9 @@ export function figuresOf(
     if (wrong !== undefined) doubt = `answers contradict the databases in “${wrong.case}, ${wrong.way}”`;
 
     const isRate = compares === "rate";
-    const valueOf = (row?: BenchMeasurement): number => (isRate ? row?.perSecond : row?.latencyMs.p50) ?? Number.NaN;
-    const meaning = `${isRate ? "commits a second" : "p50"} of ${subject.title} / of ${baseline.title}, ${title}`;
+    const valueOf = (row?: BenchMeasurement): number =>
+      (isRate ? row?.perSecond : row?.latencyMs[compares]) ?? Number.NaN;
+    const meaning = `${isRate ? "commits a second" : compares} of ${subject.title} / of ${baseline.title}, ${title}`;
     const ratios = own.map((row) => valueOf(row) / valueOf(others.find(({ round }) => round === row.round)));
     const ratio = judged({ name, meaning, direction: isRate ? "at least" : "at most", target }, ratios, doubt);
     if (reruns === undefined) return [ratio];

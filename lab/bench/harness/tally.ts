@@ -1,6 +1,8 @@
-/** The closed loop of all cases, in which each answer starts the next transaction, and the count of its answers. */
+/** How the transactions of a turn begin, and the count of their answers. */
 
+import { setTimeout as pause } from "node:timers/promises";
 import { NemconError, type Outcome } from "../../../node/client/index.ts";
+import { randomFor } from "../../index.ts";
 
 export interface BenchAnswer {
   readonly kind: "committed" | "aborted" | "unknown";
@@ -36,7 +38,7 @@ function countAnswer(tally: TurnTally, { kind, reason = kind, runs = 1 }: BenchA
 }
 
 /**
- * Resolves when every transaction is answered.
+ * A closed loop, in which each answer begins the next transaction. Resolves when every transaction is answered.
  *
  * @param window `whole` runs from the start to the last answer, so that a transaction in a deadlock can't drop out.
  * `steady` leaves out the first answer of each place and those after the time, for transactions so long that a turn has few.
@@ -65,6 +67,31 @@ export async function drive(
     } while (!isOver);
   };
   await Promise.all(Array.from({ length: inFlight }, repeat));
+  return tally;
+}
+
+/**
+ * Transactions arrive independently of each other, and at the same moments in each turn. A latency counts from that
+ * moment, so that a late start hides nothing.
+ */
+export async function driveAtRate(
+  { perSecond, durationMs }: Readonly<Record<"perSecond" | "durationMs", number>>,
+  transact: () => Promise<BenchAnswer>,
+): Promise<TurnTally> {
+  const [tally, random, beganMs] = [sumOf([]), randomFor(1), performance.now()];
+  const arrive = async (dueMs: number): Promise<void> => {
+    const answer = await transact();
+    countAnswer(tally, answer);
+    if (answer.kind === "committed") tally.latenciesMs.push(performance.now() - dueMs);
+  };
+  const arrivals: Promise<void>[] = [];
+  for (let atMs = 0; atMs <= durationMs; atMs -= (1_000 * Math.log(1 - random.next())) / perSecond) {
+    const earlyMs = beganMs + atMs - performance.now();
+    if (earlyMs > 0) await pause(earlyMs);
+    arrivals.push(arrive(beganMs + atMs));
+  }
+  await Promise.all(arrivals);
+  tally.windowMs = performance.now() - beganMs;
   return tally;
 }
 

@@ -3,13 +3,10 @@
 import { createDatabase } from "../databases/servers.ts";
 import type { RunningWay } from "../harness/case.ts";
 import type { Stage } from "../harness/stage.ts";
-import { createShop } from "../shop/set-up.ts";
+import { createShop, DECISIONS } from "../shop/set-up.ts";
 import { SlowNetwork } from "./network.ts";
 import { startServePair, type ServePair } from "./serve-pair.ts";
 import type { ProductionServicePlan } from "./service.ts";
-
-/** An order without a row has aborted. Rows are never deleted, which favours the manual way. */
-const DECISIONS = "CREATE TABLE decision (number int PRIMARY KEY)";
 
 export interface ProductionPlan {
   readonly name: string;

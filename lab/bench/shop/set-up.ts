@@ -18,6 +18,9 @@ export interface ShopData extends Pick<RunningWay, "check"> {
   readonly addresses: ShopAddresses;
 }
 
+/** An order without a row has aborted. Rows are never deleted, which favours manual two-phase commit. */
+export const DECISIONS = "CREATE TABLE decision (number int PRIMARY KEY)";
+
 const REACHED_WITHIN_MS = 60_000;
 const POLL_MS = 20;
 

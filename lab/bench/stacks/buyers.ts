@@ -2,7 +2,7 @@
 
 import type { TurnDemand } from "../harness/case.ts";
 import type { StagePlan } from "../harness/stage.ts";
-import { drive, type BenchAnswer } from "../harness/tally.ts";
+import { drive, driveAtRate, type BenchAnswer } from "../harness/tally.ts";
 import { orderDraws } from "../shop/order.ts";
 import { post } from "../shop/post.ts";
 
@@ -32,5 +32,8 @@ async function place(demand: StackTurn): Promise<BenchAnswer> {
 
 export const methods = {
   open: (workload: StagePlan["workload"]): void => void (draw = orderDraws(workload)),
-  turn: (demand: StackTurn) => drive(demand, () => place(demand)),
+  turn: ({ perSecond, ...demand }: StackTurn) =>
+    perSecond === undefined
+      ? drive(demand, () => place(demand))
+      : driveAtRate({ ...demand, perSecond }, () => place(demand)),
 };

@@ -7,6 +7,8 @@ import { startStack } from "./set-up.ts";
 import type { Stack, StackWay } from "./stack.ts";
 
 const IN_FLIGHT = 16;
+/** The 99th percentile needs some hundred orders. */
+const PACED_TURN_MS = 5_000;
 const USUAL = { title: `${IN_FLIGHT} in flight`, load: loadOf(IN_FLIGHT) };
 
 export function stackCases(stack: Stack): BenchCase[] {
@@ -31,7 +33,20 @@ export function stackCases(stack: Stack): BenchCase[] {
       inBothSizes({ name: `${stack.name}-${subject.name}`, ...USUAL, subject, baseline }, TEN_ROWS),
     ),
     ...(besidePeer ? atAllLoads(`${stack.name}-${peer.name}`, { subject: code, ...besidePeer }) : []),
+    ...besideManual(stack, { subject: code, baseline: wayOf("manual", "with manual two-phase commit") }),
   ];
+}
+
+function besideManual({ name, manual }: Stack, ways: Pick<BenchCase, "subject" | "baseline">): BenchCase[] {
+  if (manual === undefined) return [];
+  const paced = {
+    name: `${name}-manual-paced`,
+    title: `${manual.perSecond} arrivals a second`,
+    load: { ...USUAL.load, ...manual },
+    turnMs: PACED_TURN_MS,
+    compares: "p99",
+  } as const;
+  return [...atAllLoads(`${name}-manual`, ways), ...inBothSizes({ ...paced, ...ways }, TEN_ROWS)];
 }
 
 function atAllLoads(name: string, ways: Pick<BenchCase, "subject" | "baseline" | "target">): BenchCase[] {

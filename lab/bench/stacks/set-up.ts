@@ -1,12 +1,13 @@
 /** Starts a stack's two services in one of the ways, with their databases and their coordinator. */
 
 import { commandFile, freePorts } from "../../../runtime/host/process/index.ts";
+import { createDatabase } from "../databases/servers.ts";
 import { loadOf, type RunningWay } from "../harness/case.ts";
 import type { Stage } from "../harness/stage.ts";
 import { sumOf, type TurnTally } from "../harness/tally.ts";
 import type { TimedProcess } from "../processes/usage.ts";
 import type { ShopServiceName } from "../shop/order.ts";
-import { createShop, startServe } from "../shop/set-up.ts";
+import { createShop, DECISIONS, startServe } from "../shop/set-up.ts";
 import type { StackTurn } from "./buyers.ts";
 import type { Stack, StackWay } from "./stack.ts";
 
@@ -23,6 +24,7 @@ async function start(stage: Stage, stack: Stack, way: StackWay) {
   const { processes } = stage;
   const peer = way === "peer" ? stack.peer : undefined;
   const { addresses, check } = await createShop(stage, "postgres", way, peer?.tables);
+  const store = way === "manual" ? await createDatabase(stage, "postgres", 2, way, [DECISIONS]) : null;
   const [orders = 0, stock = 0, front = 0, call = 0, ofPeer = 0] = await freePorts(5);
   const server = way === "code" || way === "proxy" ? await startServe(stage, way, addresses) : null;
   const servers: TimedProcess[] = server === null ? [] : [server];
@@ -38,6 +40,7 @@ async function start(stage: Stage, stack: Stack, way: StackWay) {
       DATABASE: addresses[service],
       STOCK: `http://${at(hasCallPort ? call : stock)}`,
       PEER: at(ofPeer),
+      STORE: store?.address ?? "",
       ...(server !== null && { NEMCON_URL: `http://${server.address}`, NEMCON_PARTICIPANT: service }),
       ...(server !== null && service === "orders" && !hasCallPort && { NEMCON_SERVICES: `${at(stock)}=stock` }),
     };

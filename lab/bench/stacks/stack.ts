@@ -5,6 +5,8 @@
  * - `POST /orders?number=7&accounts=3,4&stock=1,2` does the same, and then calls the stock service. It may also have a
  *   `key`, and with `fails` it throws after its call.
  * - The variables `WAY`, `PORT`, `DATABASE` and `STOCK` say how it commits, where it listens, and what it connects to.
+ * - Under manual two-phase commit, `POST /finish?number=7&op=commit` ends the stock service's part, and the variable
+ *   `STORE` names the database to which decisions are forced.
  */
 
 import { hash } from "node:crypto";
@@ -15,8 +17,8 @@ import { fileURLToPath } from "node:url";
 import type { Need } from "../harness/case.ts";
 import type { Stage } from "../harness/stage.ts";
 
-/** `plain` has no nemcon and is not atomic. `peer` has another coordinator. */
-export type StackWay = "plain" | "code" | "proxy" | "peer";
+/** `plain` has no nemcon and is not atomic. `peer` has another coordinator. `manual` has two-phase commit in its own code. */
+export type StackWay = "plain" | "code" | "proxy" | "peer" | "manual";
 
 export interface StackService {
   /** Of its process. */
@@ -35,6 +37,8 @@ export interface Stack {
   /** Whether its calls behind the proxy go straight to the stock service, and not to a port of the sidecar. */
   readonly callsDirectly?: boolean;
   readonly peer?: StackPeer;
+  /** Its application has the way `manual`. The rate is about half of what nemcon reaches on two cores. */
+  readonly manual?: { readonly perSecond: number };
 }
 
 export interface StackPeer {

@@ -14,3 +14,11 @@ test.runIf(inCi).each(STACKS)("%s commits, and its data is right", async (stack)
   const { measurements } = await smoke("--only", `${stack}-code-keyed-x10,${stack}-proxy-keyed`);
   expect(measurements.map(({ way }) => way)).toEqual(["plain", "code-keyed", "plain", "proxy-keyed"]);
 });
+
+test.runIf(inSoak).each(["go", "spring"])(
+  "%s commits with manual two-phase commit, also at a fixed rate",
+  async (stack) => {
+    const { measurements } = await smoke("--only", `${stack}-manual-hot,${stack}-manual-paced`);
+    expect(measurements.map(({ way }) => way)).toEqual(["manual", "code", "manual", "code"]);
+  },
+);

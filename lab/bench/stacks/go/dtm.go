@@ -8,10 +8,8 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/url"
 	"os"
-	"strings"
 )
 
 func callDtm(ctx context.Context, action, gid string, fields map[string]any) error {
@@ -37,49 +35,22 @@ func orderOnDtm(ctx context.Context, query url.Values) error {
 	return tell("submit")
 }
 
-func branchName(gid, branch string) string {
-	return "'" + strings.ReplaceAll(gid+"-"+branch, "'", "''") + "'"
-}
-
-func prepareBranch(ctx context.Context, query url.Values, cents int) (err error) {
+func prepareOnDtm(ctx context.Context, query url.Values, cents int) error {
 	gid, branch := query.Get("gid"), "01"
 	if cents > 0 {
 		branch = "02"
 	}
-	connection, err := db.Conn(ctx)
-	if err != nil {
-		return err
-	}
-	defer connection.Close()
-	if _, err = connection.ExecContext(ctx, "BEGIN"); err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil {
-			connection.ExecContext(context.WithoutCancel(ctx), "ROLLBACK")
+	return prepareBranch(ctx, branchName(gid, branch), func(connection *sql.Conn) error {
+		if _, err := connection.ExecContext(ctx, "INSERT INTO barrier VALUES ($1, $2) ON CONFLICT DO NOTHING", gid, branch); err != nil {
+			return err
 		}
-	}()
-	if _, err = connection.ExecContext(ctx, "INSERT INTO barrier VALUES ($1, $2) ON CONFLICT DO NOTHING", gid, branch); err != nil {
-		return err
-	}
-	if err = runStatements(ctx, connection, query, cents); err != nil {
-		return err
-	}
-	if err = callDtm(ctx, "registerBranch", gid, map[string]any{"branch_id": branch, "url": "http://" + listen + "/finish"}); err != nil {
-		return err
-	}
-	_, err = connection.ExecContext(ctx, "PREPARE TRANSACTION "+branchName(gid, branch))
-	return err
+		if err := runStatements(ctx, connection, query, cents); err != nil {
+			return err
+		}
+		return callDtm(ctx, "registerBranch", gid, map[string]any{"branch_id": branch, "url": "http://" + listen + "/finish"})
+	})
 }
 
-// finishBranch takes a pool of its own, since the connections for work may all wait for the branch's locks.
-func finishBranch(pool *sql.DB) work {
-	return func(ctx context.Context, query url.Values) error {
-		verb := "ROLLBACK"
-		if query.Get("op") == "commit" {
-			verb = "COMMIT"
-		}
-		_, err := pool.ExecContext(ctx, fmt.Sprintf("%s PREPARED %s", verb, branchName(query.Get("gid"), query.Get("branch_id"))))
-		return err
-	}
+func finishOnDtm(ctx context.Context, query url.Values) error {
+	return finishBranch(ctx, branchName(query.Get("gid"), query.Get("branch_id")), query.Get("op"))
 }

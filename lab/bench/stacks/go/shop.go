@@ -21,7 +21,7 @@ import (
 var (
 	way    = os.Getenv("WAY")
 	listen = "127.0.0.1:" + os.Getenv("PORT")
-	db     = openPool()
+	db     = openPool(os.Getenv("DATABASE"))
 	client = http.DefaultClient
 )
 
@@ -44,7 +44,10 @@ func main() {
 		route("/orders", orderInCode)
 	case "peer":
 		route("/orders", orderOnDtm)
-		route("/finish", finishBranch(openPool()))
+		route("/finish", finishOnDtm)
+	case "manual":
+		route("/orders", orderManually)
+		route("/finish", finishManually)
 	default:
 		route("/orders", order)
 	}
@@ -52,8 +55,8 @@ func main() {
 	log.Fatal(http.ListenAndServe(listen, handler))
 }
 
-func openPool() *sql.DB {
-	pool, err := sql.Open("pgx", os.Getenv("DATABASE")+"?sslmode=disable")
+func openPool(address string) *sql.DB {
+	pool, err := sql.Open("pgx", address+"?sslmode=disable")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -83,17 +86,27 @@ func order(ctx context.Context, query url.Values) error {
 	if err := book(ctx, query, -1); err != nil {
 		return err
 	}
+	return errors.Join(callStock(ctx, query), plannedFailure(query))
+}
+
+func callStock(ctx context.Context, query url.Values) error {
 	call := url.Values{"number": query["number"], "accounts": query["stock"], "gid": query["gid"]}
-	err := post(ctx, os.Getenv("STOCK")+"/stock?"+call.Encode(), "")
+	return post(ctx, os.Getenv("STOCK")+"/stock?"+call.Encode(), "")
+}
+
+func plannedFailure(query url.Values) error {
 	if query.Has("fails") {
 		return errors.New("this order is meant to fail")
 	}
-	return err
+	return nil
 }
 
 func book(ctx context.Context, query url.Values, cents int) error {
-	if way == "peer" {
-		return prepareBranch(ctx, query, cents)
+	switch way {
+	case "peer":
+		return prepareOnDtm(ctx, query, cents)
+	case "manual":
+		return prepareManually(ctx, query, cents, func() {})
 	}
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {

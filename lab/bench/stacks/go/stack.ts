@@ -19,6 +19,7 @@ export const go: Stack = {
       await stage.processes.command("build-go", build, { directory: stackFile("go") });
       return [program];
     }),
+  manual: { perSecond: 90 },
   peer: {
     name: "dtm",
     title: "dtm's XA",

@@ -31,9 +31,9 @@ public class Shop {
     default void addTo(HttpHeaders headers) {}
   }
 
-  private final JdbcTemplate jdbc;
-  private final TransactionTemplate transactions;
-  private final RestClient client;
+  final JdbcTemplate jdbc;
+  final TransactionTemplate transactions;
+  final RestClient client;
   private final Coordination coordination;
 
   Shop(
@@ -84,12 +84,14 @@ public class Shop {
   }
 
   private void book(int number, List<Integer> accounts, int cents) {
-    transactions.executeWithoutResult(_ -> {
-      for (int account : accounts) {
-        jdbc.queryForObject("SELECT balance FROM account WHERE id = ?", Long.class, account);
-        jdbc.update("UPDATE account SET balance = balance + ? WHERE id = ?", cents, account);
-        jdbc.update("INSERT INTO entry VALUES (?, ?, ?)", number, account, cents);
-      }
-    });
+    transactions.executeWithoutResult(_ -> runStatements(number, accounts, cents));
+  }
+
+  void runStatements(int number, List<Integer> accounts, int cents) {
+    for (int account : accounts) {
+      jdbc.queryForObject("SELECT balance FROM account WHERE id = ?", Long.class, account);
+      jdbc.update("UPDATE account SET balance = balance + ? WHERE id = ?", cents, account);
+      jdbc.update("INSERT INTO entry VALUES (?, ?, ?)", number, account, cents);
+    }
   }
 }

@@ -51,7 +51,13 @@ export const spring: Stack = {
     if (way === "code" || way === "proxy") path.push(await starter(stage));
     const sources = [
       "Shop.java",
-      ...{ plain: [], proxy: [], code: ["nemcon/InCode.java"], peer: ["seata/OnSeata.java"] }[way],
+      ...{
+        plain: [],
+        proxy: [],
+        code: ["nemcon/InCode.java"],
+        peer: ["seata/OnSeata.java"],
+        manual: ["manual/Manual.java"],
+      }[way],
     ];
     const compile = ["javac", "-proc:none", "-parameters", "-cp", path.join(delimiter), "-d", ".", ...sources];
     path.push(await built(stage, `spring-${way}`, stackFile("spring"), sources, compile));
@@ -71,6 +77,7 @@ export const spring: Stack = {
     };
     return [...JAVA, ...flagsOf(settings), "-cp", path.join(delimiter), "shop.Shop"];
   },
+  manual: { perSecond: 45 },
   peer: {
     name: "seata",
     title: "Seata's XA mode",

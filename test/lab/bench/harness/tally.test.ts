@@ -1,8 +1,8 @@
-/** The closed loop counts every answer, and measures those of its window. */
+/** A turn counts every answer, and measures those of its window. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { drive, type BenchAnswer } from "../../../../lab/bench/harness/tally.ts";
+import { drive, driveAtRate, type BenchAnswer } from "../../../../lab/bench/harness/tally.ts";
 
 /** Two places take 10 ms for each transaction, in virtual time, and new ones begin for 25 ms. */
 async function driven(window: "whole" | "steady", answer: BenchAnswer = { kind: "committed" }) {
@@ -29,4 +29,17 @@ test("the steady window leaves out the first and the last answers, which still c
 test("an abort has its reason and its reruns, and adds nothing to the rate", async () => {
   const tally = await driven("whole", { kind: "aborted", reason: "CONFLICT", runs: 3 });
   expect(tally).toMatchObject({ committed: 0, aborted: 6, reruns: 12, reasons: { CONFLICT: 6 }, latenciesMs: [] });
+});
+
+test("arrivals do not wait for answers, and each turn has as many", async () => {
+  const demand = { perSecond: 2_000, durationMs: 50 };
+  const { committed } = await driveAtRate(demand, async () => ({ kind: "committed" }));
+  expect(committed / 100).toBeCloseTo(1, 0);
+  const all = Promise.withResolvers<BenchAnswer>();
+  let arrived = 0;
+  const held = await driveAtRate(demand, () => {
+    if ((arrived += 1) === committed) all.resolve({ kind: "committed" });
+    return all.promise;
+  });
+  expect(held.latenciesMs).toHaveLength(committed);
 });
