@@ -38,7 +38,8 @@ export function decisionIn(
 ): Decision | null {
   if (told === null) return null;
   const { state, participants, reason, detail, protocol } = told;
-  if (state === "aborted") return "abort";
+  // An abort may wait for the acknowledgement of the very node that is lost.
+  if (state === "aborted" || state === "aborting") return "abort";
   // The record of a heuristic outcome has the decision, unless an operator answered the clients before there was one, or
   // the result of a one-phase commit was lost.
   if (state === "heuristic") {
