@@ -26,6 +26,7 @@ import {
   hasMessages,
   positionsIn,
   proveReceipts,
+  releaseHeld,
   settleWaiting,
   type RestoredCopy,
   type TopicPosition,
@@ -121,6 +122,7 @@ export function restoreParticipant(
     const isWhole = !isExternal && isOwn && hasMessages(database);
     const renew = (lastLost: number): void => {
       const restored = { home: isExternal ? "" : renewal.node, lastLost };
+      releaseHeld(database);
       const handled = positionsIn(database).filter(({ consumer }) => consumer !== undefined);
       found = waitingIn(database, waitingChoice, restored, [...ofTopics, ...handled]);
       settleWaiting(database, waitingChoice, restored);

@@ -187,9 +187,20 @@ export class ConsumerWork {
     }
     const { position } = this.lockCursor(operation);
     if (position !== after) return cursorMoved(operation, position, after);
+    if (through > after && this.isLost(topic, through))
+      return { reason: "CURSOR_MOVED", detail: `${topic} was restored from a backup without the message ${through}.` };
     const parked = parkedAhead(this.rows.view, operation, after);
     if (parked === null || parked > through) return this.refuseOvertaking(operation, through);
     return { reason: "CURSOR_MOVED", detail: `The message ${parked} of ${topic} has been parked for ${consumer}.` };
+  }
+
+  /**
+   * Whether a worker has read up to this position before a restore. The copy lacks that message, or has it under a new
+   * position. A batch that is read now ends at a message, right before one, or at the topic's last position.
+   */
+  private isLost(topic: string, position: number): boolean {
+    const { view } = this.rows;
+    return position < view.lastLostNumber && [position, position + 1].every((at) => view.message(topic, at) === null);
   }
 
   private refuseOvertaking(lane: ConsumerLane & { readonly after: number }, through: number): RefusedOperation | null {

@@ -25,6 +25,7 @@ export {
   RECEIPT_ROWS,
   receiptsBefore,
   receiptsIn,
+  RENUMBERED_AT,
   RESTORED_WITH_DATA,
   UNKNOWN_POSITION,
 } from "./receipt-rows.ts";

@@ -21,6 +21,9 @@ export function rewoundKey({ topic, consumer }: KeyOf<"consumers">): KeyOf<"fenc
   return { at: "nemcon-rewound", lock: JSON.stringify([topic, consumer]) };
 }
 
+/** With a topic as `lock`: the last position that a restore has given to a message, which was prepared in its copy. */
+export const RENUMBERED_AT = "nemcon-renumbered";
+
 /** The receipt of a home that has gone back, and does not know how far. */
 export const UNKNOWN_POSITION = Number.MAX_SAFE_INTEGER;
 

@@ -21,6 +21,7 @@ import {
   DELIVERED,
   isRepeatable,
   receiptKey,
+  RENUMBERED_AT,
   RESTORED_WITH_DATA,
   rewoundKey,
   UNKNOWN_POSITION,
@@ -58,7 +59,7 @@ export class ReceiptWork {
     );
     const note = position === null ? null : { position, needed, resume, inbox };
     if (note === null && act === "note" && this.isHandledSinceBackup()) {
-      const detail = `${other} has handled ${topic} up to ${found}, after the backup from which ${this.rows.view.service} was restored. Check that it has this message's effect, and drop or skip the message.`;
+      const detail = `${other} has handled ${topic} up to ${found}, after the backup from which ${this.rows.view.service} was restored. Drop or skip this message if it has had its effect there, and otherwise retry it.`;
       return { reason: "STATEMENT_REFUSED", detail };
     }
     if (note === null || note.position === found) return act === "note" ? this.note(note) : DONE;
@@ -81,13 +82,16 @@ export class ReceiptWork {
 
   /** Whether a restored sender gives a home messages again, and has no note since it knew no such home then. */
   private isHandledSinceBackup(): boolean {
-    const { lane, found, effects } = this.operation;
+    const { topic, lane, found, effects } = this.operation;
     const { view } = this.rows;
     if (effects === "inbox" || lane === RETRIES_LANE || found > view.lastLostNumber) return false;
     const isWanted = [DELIVERED, rewoundKey(this.operation)].some(
       (key) => view.get("fences", key)?.token === view.lastLostNumber,
     );
-    return !isWanted && this.firstOfBatch() <= found;
+    const first = this.firstOfBatch();
+    // Nothing tells which position such a message has had, so any receipt may include it.
+    const renumbered = view.get("fences", { at: RENUMBERED_AT, lock: topic })?.token ?? 0;
+    return !isWanted && (first <= found || (found > 0 && first > view.lastLostNumber && first <= renumbered));
   }
 
   private firstOfBatch(): number {

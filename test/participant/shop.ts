@@ -168,11 +168,19 @@ export class Shop {
     this.opened = this.open();
   }
 
-  /** Takes the file into service as if it were a copy from a backup, with `nemcon operator restore`. */
-  restore(): void {
+  /**
+   * Takes the file into service as if it were a copy from a backup, with `nemcon operator restore`.
+   *
+   * @param committed branches that are prepared in the copy, and have committed since
+   */
+  restore(...committed: readonly ReturnType<Shop["prepare"]>[]): void {
     this.store.close();
     const renewal = { cluster: "simulated", node: "shop", reason: "a test", before: NOBODY };
-    restoreParticipant(readCopy(this.file), renewal, new Set(), () => "{}");
+    const prepared = committed.flatMap(({ id: transaction, answer }) =>
+      "redo" in answer && answer.redo ? { transaction, redo: answer.redo, isBound: true } : [],
+    );
+    const commits = new Set(committed.map(({ id }) => id));
+    restoreParticipant({ ...readCopy(this.file), prepared }, renewal, commits, () => "{}");
     this.opened = this.open();
   }
 

@@ -2,7 +2,8 @@
 
 import type Database from "better-sqlite3";
 import { MESSAGE_ID, RETRIES_LANE } from "../../../runtime/base/values/index.ts";
-import { DELIVERED, RECEIPT_ROWS, RESTORED_WITH_DATA, UNKNOWN_POSITION } from "../index.ts";
+import { DELIVERED, RECEIPT_ROWS, RENUMBERED_AT, RESTORED_WITH_DATA, UNKNOWN_POSITION } from "../index.ts";
+import { SqliteTopics } from "./topics.ts";
 
 /** park: those that might take effect twice wait until an operator retries them. deliver: consumers get them all. */
 export type WaitingChoice = "park" | "deliver";
@@ -62,11 +63,12 @@ const PARK = [
     SELECT topic, consumer, slot % lanes, max(position), 0 ${UNTAKEN} ${OF_CONSUMER} GROUP BY 1, 2, 3`,
 ];
 
-const PUT_FENCE = "INSERT OR REPLACE INTO main.nemcon_fences (at, lock, token) VALUES (?, ?, ?)";
+const PUT_FENCES = "INSERT OR REPLACE INTO main.nemcon_fences (at, lock, token)";
+const PUT_FENCE = `${PUT_FENCES} VALUES (?, ?, ?)`;
 
 type Count = Pick<WaitingMessages, "topic" | "consumer" | "count">;
 
-function countsIn(database: Database.Database, copy: RestoredCopy): (Count & { readonly harmless: number })[] {
+function countsIn(database: Database.Database, copy: RestoredCopy): (Count & { readonly harmless: number | bigint })[] {
   return hasMessages(database) ? database.prepare<[RestoredCopy], Count & { harmless: number }>(COUNTS).all(copy) : [];
 }
 
@@ -97,11 +99,29 @@ export function countKept(database: Database.Database): Count[] {
   if (!hasMessages(database)) return [];
   const parked = "SELECT topic, consumer, count(*) AS count FROM main.nemcon_parked GROUP BY topic, consumer";
   const waiting = countsIn(database, { home: "", lastLost: UNKNOWN_POSITION });
-  return [...waiting.map(({ harmless: _, ...each }) => each), ...database.prepare<[], Count>(parked).all()];
+  return [
+    ...waiting.map(({ topic, consumer, count }) => ({ topic, consumer, count })),
+    ...database.prepare<[], Count>(parked).all(),
+  ];
+}
+
+/**
+ * Gives positions to the messages that the copy holds behind branches which have aborted. The lost node may have delivered
+ * them, so they have to be among those that are counted and parked.
+ */
+export function releaseHeld(database: Database.Database): void {
+  if (!hasMessages(database)) return;
+  const topics = new SqliteTopics(database);
+  topics.begin();
+  for (const { rank, ...key } of topics.heldKeys()) topics.release({ ...key, through: rank });
+  topics.finish();
 }
 
 /** Inside the transaction of the restore, after its branches were applied. */
 export function settleWaiting(database: Database.Database, choice: WaitingChoice, copy: RestoredCopy): void {
+  database
+    .prepare(`${PUT_FENCES} SELECT ?, topic, last FROM main.nemcon_topics WHERE last > ?`)
+    .run(RENUMBERED_AT, copy.lastLost);
   if (choice === "deliver") {
     // Without its notes, the sender does not follow the consumers' receipts past these messages.
     database.exec(`DELETE FROM main.nemcon_fences WHERE at IN
