@@ -4,7 +4,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { assert, type NodeId } from "../../protocols/index.ts";
+import { assert, type Answer, type NodeId } from "../../protocols/index.ts";
 import type { Clock } from "../../runtime/engine/index.ts";
 import { NemconError } from "../../runtime/base/errors/index.ts";
 import {
@@ -185,13 +185,11 @@ export class Receipts {
     // A commit between the two questions is no difference.
     const again = first.differing.length === 0 ? first : await this.look(consumer);
     const lasting = again.differing.filter((each) => first.differing.some((other) => isDeepStrictEqual(each, other)));
-    const stops: string[] = [];
-    for (const receipt of lasting) stops.push(...(await this.settle(consumer, receipt)));
+    const settled: (string[] | null)[] = [];
+    for (const receipt of lasting) settled.push(await this.settle(consumer, receipt));
+    const stops = settled.flatMap((each) => each ?? []);
     if (stops.length > 0)
-      throw new NemconError(
-        "CONSUMER_STOPPED",
-        `The consumer ${consumer.consumer} of ${consumer.topic} has stopped. ${stops.slice(0, MOST_NAMED).join(" ")}`,
-      );
+      throw stopped(consumer, stops, first.isAnswered && again.isAnswered && !settled.includes(null));
     if (again.isWhole) this.agreements.set(name, { untilMs: clock.nowMs() + COMPARE_MS, homes: again.homes });
   }
 
@@ -207,11 +205,11 @@ export class Receipts {
       const receipts = kept.get(home);
       return receipts && (receipts.find((each) => each.lane === lane)?.position ?? 0) !== position;
     });
-    return { homes, differing, isWhole: notes !== null };
+    return { homes, differing, isWhole: notes !== null, isAnswered: kept.values().every((each) => each !== null) };
   }
 
-  /** @returns why the consumer has to stop, if it has to */
-  private async settle(consumer: ConsumerAt, { home, lane }: Receipt): Promise<string[]> {
+  /** @returns why the consumer has to stop, if it has to; null: it is not known */
+  private async settle(consumer: ConsumerAt, { home, lane }: Receipt): Promise<string[] | null> {
     const { interactive, openTransactions } = this.options.coordinator;
     const { id } = interactive.begin("", { timeoutMs: WORK_MS });
     Object.assign(openTransactions.get(id) ?? {}, { isReadBack: true });
@@ -219,16 +217,28 @@ export class Receipts {
       unlessBug,
     );
     assert(settled?.kind !== "ended", "no work of a settling is the last");
-    if (settled?.kind === "aborted") return settled.reason === "STATEMENT_REFUSED" ? [settled.detail] : [];
-    if (settled === null) this.abort(id, `${home} could not be asked for its receipt.`);
-    else await new Promise((resolve) => interactive.commit(id, WORK_MS, resolve));
-    return [];
+    if (settled?.kind === "aborted") return settled.reason === "STATEMENT_REFUSED" ? [settled.detail] : null;
+    if (settled === null) {
+      this.abort(id, `${home} could not be asked for its receipt.`);
+      return null;
+    }
+    const { outcome } = await new Promise<Answer>((resolve) => interactive.commit(id, WORK_MS, resolve));
+    return outcome === "committed" ? [] : null;
   }
 
   private abort(transaction: string, detail: string): void {
     const { interactive, openTransactions } = this.options.coordinator;
     if (openTransactions.get(transaction) !== undefined) interactive.abort(transaction, () => undefined, detail);
   }
+}
+
+/** A rewind ends the comparison of all lanes and homes, so the error says if it does not name all that they lack. */
+function stopped({ topic, consumer }: ConsumerAt, stops: readonly string[], isComplete: boolean): NemconError {
+  const sentences = [`The consumer ${consumer} of ${topic} has stopped.`];
+  if (!isComplete) sentences.push("Not all of its receipts could be compared, so start it again before you rewind it.");
+  if (stops.length > MOST_NAMED)
+    sentences.push(`It lacks messages in ${stops.length} lanes, of which only ${MOST_NAMED} are named here.`);
+  return new NemconError("CONSUMER_STOPPED", [...sentences, ...stops.slice(0, MOST_NAMED)].join(" "));
 }
 
 function isTaking(operation: BranchOperation): boolean {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished, test } from "vitest";
 import { randomFor } from "../../../lab/random.ts";
-import { simulatedCluster } from "../../../lab/testing/index.ts";
+import { simulatedCluster, type SimulatedCluster } from "../../../lab/testing/index.ts";
 import type { ConsumeOptions } from "../../../node/client/index.ts";
 import { proveReceipts } from "../../../participant/tables/sqlite/waiting.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
@@ -29,13 +29,13 @@ async function open(seed = 1) {
     cluster,
     effects: (name: string) => inFile(name, (file) => file.prepare("SELECT n FROM effect ORDER BY n").pluck().all()),
     sent: () => sent,
-    async send(count: number) {
+    send: async (count: number) => {
       const operations = upTo(count).map(() => ({ message: { topic: "t", key: `k${sent % 5}`, body: (sent += 1) } }));
       const outcome = await cluster.until(client.submit({ branches: [{ participant: "shop", operations }] }));
       expect(outcome).toMatchObject({ kind: "committed" });
     },
     /** @param homesOf the participants at which a message has its effect */
-    consume(homesOf: (n: number) => readonly string[], options: Partial<ConsumeOptions> = {}) {
+    consume: (homesOf: (n: number) => readonly string[], options: Partial<ConsumeOptions> = {}) => {
       const stop = new AbortController();
       onTestFinished(() => stop.abort());
       const all = { at: "shop", as: "c", signal: stop.signal, onNotice: () => {}, onFailure: () => {}, ...options };
@@ -48,7 +48,7 @@ async function open(seed = 1) {
       return { ended: ended.catch((thrown: unknown) => thrown) };
     },
     /** @returns what puts these tables back, as a restore does */
-    backUp(name: string, tables = ["nemcon_fences", "effect"]) {
+    backUp: (name: string, tables = ["nemcon_fences", "effect"]) => {
       const copies = inFile(name, (file) => tables.map((each) => file.prepare(`SELECT * FROM ${each}`).raw().all()));
       return () =>
         inFile(name, (file) => {
@@ -103,9 +103,39 @@ test("a batch without work leaves no gap, and a message is not repeated where it
   await sendEach(1);
   expect(await cluster.until(ended)).toMatchObject({
     reason: "CONSUMER_STOPPED",
-    message: expect.stringContaining("bank has gone back, and lacks the messages 2 to 5."),
+    message: expect.stringContaining("has stopped. bank has gone back, and lacks the messages 2 to 5."),
   });
   expect([effects("bank"), effects("stock")]).toEqual([[1], [5]]);
+});
+
+test("a stopped consumer says that it names only some of its lanes", async () => {
+  const { cluster, consume, backUp } = await open();
+  const { ended } = consume(() => ["bank", "stock"], { lanes: 12 });
+  const goBack = backUp("bank");
+  const operations = upTo(200).map((body) => ({ message: { topic: "t", key: `k${body}`, body } }));
+  await cluster.until(cluster.client.submit({ branches: [{ participant: "shop", operations }] }));
+  await cluster.run(2_000);
+  goBack();
+  expect(await cluster.until(ended)).toMatchObject({
+    message: expect.stringContaining(
+      "has stopped. It lacks messages in 12 lanes, of which only 8 are named here. bank",
+    ),
+  });
+});
+
+test.for([
+  ["is down", (cluster: SimulatedCluster) => cluster.kill("stock")],
+  ["can't settle", (cluster: SimulatedCluster) => cluster.partition("stock")],
+] as const)("a stopped consumer warns of a rewind while another home %s", async ([, harm]) => {
+  const { cluster, send, consume, backUp } = await open();
+  const { ended } = consume(() => ["bank", "stock"]);
+  const restores = [backUp("bank"), backUp("stock")];
+  await send(2).then(() => cluster.run(500));
+  for (const goBack of restores) goBack();
+  harm(cluster);
+  expect(await cluster.until(ended)).toMatchObject({
+    message: expect.stringContaining("start it again before you rewind it. bank has gone back"),
+  });
 });
 
 test("a handler that has sent a message without an id does not run again", async () => {
