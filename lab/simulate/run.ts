@@ -59,14 +59,26 @@ const AGAIN_MS = 10_000;
 /** The shortest time for which a run goes on after its faults, so that late messages arrive. */
 const WATCHED_MS = 5_000;
 
+/** Programs that use the cluster in place of the schedule's clients, over real databases that they back up and restore. */
+export interface Application {
+  backUp(fault: Fault & { kind: "replaced" }): void;
+  restore(fault: Fault & { kind: "replaced" }): void;
+  /** Whether it has nothing left to do. */
+  readonly isIdle: boolean;
+  /** Judges its data when everything has ended. */
+  final(): void;
+}
+
 export interface RunOptions {
   readonly planted?: PlantedInPorts;
   /** Further listeners. Their `nowMs` is set to the run's clock. */
   readonly probes?: readonly (Probe & { nowMs?: () => number })[];
   /** Called with every event of the run, in the format of traces. */
   readonly trace?: (event: TraceEvent) => void;
-  /** The nodes' storage; absent: the simulated disk and resource. */
-  readonly store?: (node: NodeId) => Store;
+  /** The storage of a node; null or absent: the simulated disk and resource. */
+  readonly store?: (node: NodeId) => Store | null;
+  /** Called before the nodes start. */
+  readonly application?: (world: World, report: (rule: RuleName, what: string) => void) => Application;
   /** Ends the run as soon as one of these rules is broken. */
   readonly until?: readonly RuleName[];
 }
@@ -109,6 +121,7 @@ class Run {
   private readonly keyed: { readonly clients: KeyedClients; readonly rules: KeyRules } | null = null;
   private readonly convoys: { readonly clients: ConvoyClients; readonly rules: ConvoyRules } | null = null;
   private readonly relay: SimulatedRelay | null = null;
+  private readonly application: Application | null;
 
   constructor(schedule: Schedule, options: RunOptions) {
     this.schedule = schedule;
@@ -210,6 +223,7 @@ class Run {
     }
     if (schedule.relay !== undefined)
       this.relay = new SimulatedRelay(this.world, schedule.relay, seed, (what) => report("relayed once", what));
+    this.application = options.application?.(this.world, report) ?? null;
     this.money?.watch(this.world);
     for (const probe of [this.digest, ...(options.probes ?? [])]) probe.nowMs = () => this.world.timeline.nowMs;
   }
@@ -237,7 +251,8 @@ class Run {
         timeline.nowMs > watchedMs &&
         world.isQuiet &&
         world.clients.unanswered().length === 0 &&
-        this.workers?.running.isIdle !== false;
+        this.workers?.running.isIdle !== false &&
+        this.application?.isIdle !== false;
       await world.run(HEALING_MS, () => isBroken() || isOver());
     }
     if (this.workers !== null) this.workers.running.isStopped = true;
@@ -249,7 +264,9 @@ class Run {
       this.convoys?.rules.final(world);
       this.workers?.rules.final(world);
       this.money?.final(world);
-      if (this.before === null) {
+      this.application?.final();
+      // An application keeps its streams open, and its databases know no simulated work.
+      if (this.before === null && this.application === null) {
         const report = (what: string): void => judges.violated("at rest", what);
         await judgeRest(world, report);
         await judgeTickets(world, report);
@@ -408,8 +425,11 @@ class Run {
       if (!this.over) this.injectFault(fault);
     });
     const copiedAtMs = "copiedAtMs" in fault ? (fault.copiedAtMs ?? null) : null;
-    if (copiedAtMs !== null && "node" in fault)
-      timeline.after(copiedAtMs, () => this.copies.set(fault, this.world.host(fault.node).disk.copy()));
+    if (copiedAtMs === null || !("node" in fault)) return;
+    timeline.after(copiedAtMs, () => {
+      if (this.application !== null && fault.kind === "replaced") this.application.backUp(fault);
+      else this.copies.set(fault, this.world.host(fault.node).disk.copy());
+    });
   }
 
   private injectFault(fault: Fault): void {
@@ -498,7 +518,8 @@ class Run {
         moveAcceptor(world, fault);
         return true;
       case "replaced":
-        replaceParticipant(world, fault, this.copies.get(fault));
+        if (this.application === null) replaceParticipant(world, fault, this.copies.get(fault));
+        else this.application.restore(fault);
         return true;
       case "retired":
         this.judges.retired = fault.node;

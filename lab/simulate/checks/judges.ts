@@ -232,6 +232,8 @@ export class Judges implements Probe {
     const facts = this.facts.get(id);
     if (alarm === "heuristic" && facts !== undefined && (facts.byHand.size > 0 || facts.isForced)) return;
     if (alarm === "heuristic" && this.retired !== null && detail.startsWith(`${this.retired} unknown: retired`)) return;
+    if (alarm === "heuristic" && facts === undefined && detail.includes("unknown: replaced by the restored copy"))
+      return;
     this.violated("no alarm", `${node} ${id} ${alarm}: ${detail}`);
   }
 

@@ -281,6 +281,7 @@ export const notSimulated = [
     tests: [
       "test/coordinator/api/receipts.test.ts",
       "test/participant/messaging/receipts.test.ts",
+      "test/suites/simulations/restores.test.ts",
       "test/participant/messaging/messages.test.ts",
       "test/participant/messaging/parking.test.ts",
       "test/suites/simulations/databases-messages.test.ts",
