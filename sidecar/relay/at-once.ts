@@ -284,7 +284,10 @@ class Reservation {
   private async store(): Promise<void> {
     const { consumer, window } = this;
     const { source, note } = this.options;
-    const accepted = [...this.unsettled.keys().filter((pending) => this.unsettled.get(pending) === null)];
+    const accepted = this.unsettled
+      .keys()
+      .filter((pending) => this.unsettled.get(pending) === null)
+      .toArray();
     if (accepted.length > 0)
       await consumer.settleRetries(
         accepted.map(({ message }) => message.position),

@@ -54,7 +54,9 @@ const REPLAY_GAP =
 /** Writes the list into the log. @returns its summary, in sentences */
 export function logLostCommits({ journal, isRestored, log }: LostCommitsOptions, copy: DatabaseCopy): string {
   const { sequence, marks, prepared } = copy;
-  const commits = [...votesAfter(journal.rows(), sequence ?? 0).flatMap(commitOf)];
+  const commits = votesAfter(journal.rows(), sequence ?? 0)
+    .flatMap(commitOf)
+    .toArray();
   const lost = commits.flatMap(({ parts = [], ...commit }): Commit[] => {
     const missing = parts.filter((id) => !marks.has(id) && !prepared.has(id));
     if (missing.length === 0) return [];

@@ -68,8 +68,10 @@ const PUT_FENCE = `${PUT_FENCES} VALUES (?, ?, ?)`;
 
 type Count = Pick<WaitingMessages, "topic" | "consumer" | "count">;
 
-function countsIn(database: Database.Database, copy: RestoredCopy): (Count & { readonly harmless: number | bigint })[] {
-  return hasMessages(database) ? database.prepare<[RestoredCopy], Count & { harmless: number }>(COUNTS).all(copy) : [];
+function countsIn(database: Database.Database, copy: RestoredCopy): (Count & { readonly harmless: number })[] {
+  return hasMessages(database)
+    ? database.prepare<[RestoredCopy], Count & { harmless: number }>(COUNTS).safeIntegers(false).all(copy)
+    : [];
 }
 
 /** What a restore would find in a copy, without the messages of its prepared branches. */
@@ -79,7 +81,7 @@ export function countWaiting(
   copy: RestoredCopy,
 ): WaitingMessages[] {
   return countsIn(database, copy).map(({ harmless, ...each }) =>
-    Number(harmless) === 1
+    harmless === 1
       ? { ...each, isParked: false, isHarmless: true }
       : { ...each, isParked: choice === "park" && each.consumer !== "" },
   );

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { copyFileSync, rmSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -56,7 +56,7 @@ async function openService(name: "shop" | "warehouse", { directory, coordinator,
         (thrown: unknown) => open.query("ROLLBACK").then(() => Promise.reject(thrown)),
       );
     });
-  const application = createServer(async (request, response) => {
+  const handle = async (request: IncomingMessage, response: ServerResponse) => {
     const id = String(request.headers["webhook-id"]);
     const { data } = (await json(request).catch(() => ({}))) as { data: { order: string } };
     const handled = transact(async ({ query }) => {
@@ -65,7 +65,8 @@ async function openService(name: "shop" | "warehouse", { directory, coordinator,
       if (name === "warehouse") await query(sending(data.order, id));
     });
     response.writeHead(await handled.then(() => 204).catch(() => 503)).end();
-  });
+  };
+  const application = createServer((request, response) => void handle(request, response));
   await once(application.listen(port, "127.0.0.1"), "listening");
   const start = async () => {
     session = await openSession(url);
@@ -90,7 +91,7 @@ async function openService(name: "shop" | "warehouse", { directory, coordinator,
   return {
     transact,
     said: () => sidecar.printed.both.slice(-3_000),
-    column: (table: string) => inTurn(async ({ query }) => (await query(`SELECT order_id FROM ${table}`)).flat()),
+    column: (table: string) => inTurn(async ({ query }) => (await query(`SELECT order_id FROM ${table}`)).map(String)),
     async backUp() {
       if (server !== null) await tool("pg_dump", "-Fc", "--file", backup, url);
       else expect(await nemcon(["operator", "backup", url, backup])).toMatchObject({ code: 0 });

@@ -10,7 +10,7 @@ import { databaseKindOf } from "../../../../runtime/base/values/index.ts";
 export const SENT = "CREATE TABLE sent (message_key varchar(20), n int, PRIMARY KEY (message_key, n))";
 
 export interface Session {
-  query(sql: string): Promise<unknown[][]>;
+  readonly query: (sql: string) => Promise<unknown[][]>;
   end(): Promise<unknown>;
 }
 
