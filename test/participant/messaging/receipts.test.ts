@@ -248,7 +248,7 @@ function inLanes(batches: string) {
   const taken = new Map<number, number>();
   for (const [name, effects, through] of batches.split(", ").map((each) => each.split(" "))) {
     const lane = name === "all" ? ALL_LANES : Number(name);
-    const range = { lane, after: taken.get(lane) ?? 0, through: Number(through) };
+    const range = { lane, after: taken.get(lane) ?? taken.get(ALL_LANES) ?? 0, through: Number(through) };
     const note = { ...receipt, act: "note", ...range, found: range.after, effects } as ReceiptOperation;
     const take = { kind: "take", ...place, ...range, lanes: 2 } as const;
     expect(shop.run(effects === "skip" ? [take] : [take, note])).toBeInstanceOf(Array);
@@ -271,6 +271,7 @@ test.each<[string, number, number, unknown]>([
   ["all inbox 2, all inbox 6", ALL_LANES, 2, [2, 2]],
   ["all inbox 6", ALL_LANES, 0, [0, 0]],
   ["all alone 2, all alone 6, all skip 7", ALL_LANES, 2, stops("the messages 3 to 6. Since then")],
+  ["all alone 2, all alone 6, 0 skip 8", ALL_LANES, 2, stops("the messages 3 to 6. Since then")],
   ["0 alone 2, 1 inbox 3", 1, UNKNOWN_POSITION, stops("Or give it 1,")],
 ])("after %s, lane %d of a home at %d gives %j", (batches, lane, found, expected) => {
   expect(inLanes(batches)(lane, found)).toEqual(expected);
@@ -319,6 +320,12 @@ test("a stopped consumer names only the deleted messages that its home has had",
   const { shop, settle } = after("alone 3, alone 6, skip 8", { messageKeepMs: 0 });
   await shop.pass(2_000);
   expect(settle(3)).toEqual(stops("Those from 4 to 6 are"));
+});
+
+test("a consumer stops for the last message of a topic that keeps none", async () => {
+  const { shop, settle } = after("alone 8, alone 9", { messageKeepMs: 0 });
+  await shop.pass(2_000);
+  expect(settle(8)).toEqual(stops("Those from 9 to 9 are"));
 });
 
 test("a stopped consumer names only the messages that are deleted", async () => {
