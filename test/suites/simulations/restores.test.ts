@@ -9,18 +9,17 @@ import { byTier, firstSeed } from "../../support/counts.ts";
 import { drawRestores } from "../../lab/simulate/restores/draw.ts";
 import { runRestores } from "../../lab/simulate/restores/run.ts";
 
-const length = byTier({ quick: 2, ci: safeRuns.length, soak: 100 * safeRuns.length });
+const length = byTier({ quick: 2, ci: 4, soak: 280 });
+/** The seed chooses the protocol, so that every second one gives CI two-phase, three-phase and Paxos Commit. */
+const seeds = Array.from({ length }, (_, at) => firstSeed + 2 * at);
 const planOf = (seed: number) => drawRestores(safeRuns[seed % safeRuns.length]!, seed);
 
-test.for(Array.from({ length }, (_, at) => firstSeed + at))(
-  "each message has its effect once, or is named as lost (SEED=%d)",
-  async (seed) => {
-    const plan = planOf(seed);
-    const { violations } = await runRestores(plan);
-    const story = [...plan.schedule.faults.map(describeFault), ...plan.consumers.map((each) => JSON.stringify(each))];
-    expect(violations, story.join("\n")).toEqual([]);
-  },
-);
+test.for(seeds)("each message has its effect once, or is named as lost (SEED=%d)", async (seed) => {
+  const plan = planOf(seed);
+  const { violations } = await runRestores(plan);
+  const story = [...plan.schedule.faults.map(describeFault), ...plan.consumers.map((each) => JSON.stringify(each))];
+  expect(violations, story.join("\n")).toEqual([]);
+});
 
 /** One service is restored in a run without other faults, and the other one has sent it orders since its backup. */
 function plainPlan() {
