@@ -66,7 +66,8 @@ export async function play(stage: Stage, given: ContractCase, joined: readonly n
     turns.allow(at);
     const startMs = performance.now();
     while (turns.busy > 0) {
-      await Promise.race([turns.changed.promise, delay(5)]);
+      // On a busy machine a step is often only slow, and frequent questions would slow it further.
+      await Promise.race([turns.changed.promise, delay(Math.min(50, 8 + (performance.now() - startMs) / 2))]);
       const { busy, changed } = turns;
       if (busy > 0 && (await stage.countWaiters(performance.now() - startMs)) >= busy && changed === turns.changed)
         break;

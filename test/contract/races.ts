@@ -100,7 +100,7 @@ export function testRaces(
   implementation: Implementations,
   hasGapLocks = implementation === "mysql",
 ): void {
-  const numRuns = byTier({ quick: 8, ci: 8, soak: 200 });
+  const numRuns = byTier({ quick: 4, ci: 4, soak: 200 });
   const all = fc.oneof(
     { arbitrary: races([...databasesOf(implementation), ...(hasGapLocks ? ["gap locks"] : [])]), weight: 4 },
     calls,

@@ -13,7 +13,7 @@ import { outboxDefinition } from "../support/outbox.ts";
 import { isAmong, rules, type ContractCase, type Implementations } from "./cases.ts";
 import { PLANNED_ABORT, play, requestsOf, type Played, type Stage } from "./play.ts";
 import type { Puppet } from "./puppet.ts";
-import { inSoak } from "../support/counts.ts";
+import { inSoak, inTurns } from "../support/counts.ts";
 
 export const TABLES = {
   stock: "id int PRIMARY KEY, free int CHECK (free >= 0), version int DEFAULT 0",
@@ -155,6 +155,16 @@ export async function expectCase(
 export function databasesOf(implementation: Implementations): string[] {
   if (isAmong(implementation, ["xa"])) return ["mysql", "xa"];
   return implementation === "mysql" ? ["mysql"] : ["postgres"];
+}
+
+/** The isolation anomalies, whose names end like `(G1a)`, and the cases for messages and after-commit work. */
+const isAlikeEverywhere = (given: ContractCase): boolean =>
+  given.database === undefined && (given.sent !== undefined || /\([A-Z][\w-]+\)$/.test(given.case));
+
+/** A package that runs the whole contract on both servers plays those cases on one of them, and in the soak on both. */
+export function shareOf(server: "postgres" | "mysql", all = rules): typeof rules {
+  const hasTurn = inTurns(server, ["postgres", "mysql"]);
+  return all.map((rule) => ({ ...rule, cases: rule.cases.filter((each) => !isAlikeEverywhere(each) || hasTurn()) }));
 }
 
 export function describeContract(stage: SharedStage, implementation: Implementations, chosen = rules): void {

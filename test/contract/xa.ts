@@ -7,7 +7,7 @@ import { firstCases, rules, type ContractCase, type Implementation } from "./cas
 import { describeFailedXaEndings } from "./failed-endings.ts";
 import { callPuppet, type Puppet } from "./puppet.ts";
 import { testRaces } from "./races.ts";
-import { describeContract, sharedStages, type StartPuppet } from "./suite.ts";
+import { describeContract, sharedStages, shareOf, type StartPuppet } from "./suite.ts";
 
 export const LEVELS = ["read committed", "repeatable read"] as const;
 export type Level = (typeof LEVELS)[number];
@@ -44,7 +44,7 @@ export function describeXa(
         (url, caller, coordinatorUrl) => start(url, level, caller, coordinatorUrl),
         { parts: "allowed", ...flags },
       );
-      describeContract(stage, ["xa", stack], rulesAt(level));
+      describeContract(stage, ["xa", stack], stack === "xa" ? rulesAt(level) : shareOf("mysql", rulesAt(level)));
       describeFailedXaEndings(stage);
       test("a GET without its ticket calls the server's functions, and no stored one", async () => {
         const get = (url: string) => fetch(url, { headers: { "Nemcon-Context": "0".repeat(32) } });

@@ -87,7 +87,7 @@ async function startAll() {
   const [folder, take] = [ownFolder(), pageOf("java/README.md#beginning-a-transaction")];
   writeFileSync(join(folder, "Listener.java"), programOf(new URL("services/Listener.java", import.meta.url), take));
   const [java, postgres, kafka, [port, stockPort]] = await Promise.all([
-    javaOrms(folder, ["-parameters", "-d", ".", "Listener.java"], true, "boot-kafka"),
+    javaOrms(folder, ["-parameters", "Listener.java"], true, "boot-kafka"),
     startServer("postgres"),
     startKafka(join(folder, "kafka")),
     freePorts(2),

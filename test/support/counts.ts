@@ -37,3 +37,12 @@ export function covering<const A, const B>(rows: readonly A[], columns: readonly
 export function coveredWith<const A, const B>(row: A, rows: readonly A[], columns: readonly B[]): B[] {
   return covering(rows, columns).flatMap(([each, column]) => (each === row ? [column] : []));
 }
+
+/**
+ * Deals the tests of a block out to the rows that run the same code, such as two drivers. Each call of the result says
+ * whether the next test is this row's: in the soak always, and otherwise in turn.
+ */
+export function inTurns<const A>(row: A, rows: readonly A[]): () => boolean {
+  let count = 0;
+  return () => inSoak || rows[count++ % rows.length] === row;
+}

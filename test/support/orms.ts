@@ -17,7 +17,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { delimiter, extname, join } from "node:path";
+import { delimiter, dirname, extname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { serversFolder } from "./conda.ts";
@@ -50,21 +50,35 @@ export async function runIn(cwd: string, [program, ...rest]: CommandLine, env = 
   });
 }
 
-/** The folder's name follows from the files, and it appears whole, so that runs can share it. */
-export async function installed(
+/** Runs the command once on a copy of the files. @returns the folder in which it has run */
+export function installed(
   name: string,
   files: readonly string[],
   command: CommandLine,
   from = packages,
 ): Promise<string> {
   const content = files.map((file) => readFileSync(join(from, file), "utf8")).join();
-  const kept = join(serversFolder, `orms-${name}-${hash("sha256", content).slice(0, 12)}`);
+  return madeOnce(join(serversFolder, `orms-${name}`), content, async (folder) => {
+    for (const file of files) cpSync(join(from, file), join(folder, file));
+    await runIn(folder, command);
+  });
+}
+
+/** For the programs that several files of a run build from the same sources. */
+export const BUILDS = join(root, "node_modules", ".cache", "builds");
+
+/** The folder's name follows from the inputs, and it appears whole, so that runs can share it. @returns that folder */
+export async function madeOnce(
+  prefix: string,
+  inputs: string,
+  fill: (folder: string) => Promise<void>,
+): Promise<string> {
+  const kept = `${prefix}-${hash("sha256", inputs).slice(0, 12)}`;
   if (existsSync(kept)) return kept;
-  mkdirSync(serversFolder, { recursive: true });
+  mkdirSync(dirname(kept), { recursive: true });
   const own = mkdtempSync(`${kept}-`);
   try {
-    for (const file of files) cpSync(join(from, file), join(own, file));
-    await runIn(own, command);
+    await fill(own);
     renameSync(own, kept);
   } catch (error) {
     rmSync(own, { recursive: true, force: true });
@@ -151,19 +165,29 @@ export async function javaStarter(): Promise<string> {
 const QUICK_JAVA = [
   "-XX:TieredStopAtLevel=1",
   "-XX:+UseSerialGC",
+  "-XX:MetaspaceSize=256m",
   "-XX:+UnlockDiagnosticVMOptions",
   "-XX:-BytecodeVerificationRemote",
 ];
 const QUICK_JAVAC = QUICK_JAVA.map((option) => `-J${option}`);
 
-/** Compiles Java files of the folder with Spring and its libraries. @returns what runs one of their classes */
+/**
+ * Compiles Java files into the folder, with Spring and its libraries.
+ *
+ * @param files may begin with options of javac
+ * @returns what runs one of their classes
+ */
 export async function javaOrms(
   folder: string,
   files: readonly string[],
   hasStarter = true,
   stack = "",
 ): Promise<CommandLine> {
-  const path = [folder, await javaLibraries(stack), ...(hasStarter ? [await javaStarter()] : [])].join(delimiter);
-  await runIn(folder, ["javac", ...QUICK_JAVAC, "-proc:none", "-cp", path, ...files]);
-  return ["java", ...QUICK_JAVA, "-cp", path];
+  const libraries = [await javaLibraries(stack), ...(hasStarter ? [await javaStarter()] : [])].join(delimiter);
+  const inputs = files.map((word) => (word.endsWith(".java") ? readFileSync(resolve(folder, word), "utf8") : word));
+  const classes = await madeOnce(join(serversFolder, "classes"), [libraries, ...inputs].join(), (own) =>
+    runIn(folder, ["javac", ...QUICK_JAVAC, "-proc:none", "-cp", libraries, "-d", own, ...files]),
+  );
+  for (const name of readdirSync(classes)) cpSync(join(classes, name), join(folder, name), { recursive: true });
+  return ["java", ...QUICK_JAVA, "-cp", [folder, libraries].join(delimiter)];
 }

@@ -36,7 +36,7 @@ const patterns = {
 
 /** What a test file names if it does more in the soak, or takes a seed: itself, or by a helper. */
 const DOES_MORE =
-  /\b(inSoak|byTier|covering|coveredWith|sampled|TIER|firstSeed|firstCases|describeContract|describeXa|testRaces|testDrawnPrograms|keyedOrders|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
+  /\b(inSoak|byTier|covering|coveredWith|inTurns|sampled|TIER|firstSeed|firstCases|describeContract|describeXa|testRaces|testDrawnPrograms|keyedOrders|killAtWrites|brokenOverDatabases)\b|env\["SEED"\]/;
 
 function testFile(file: string, seed: number): Job {
   return {

@@ -45,7 +45,7 @@ function asker(random: SeededRandom, strays: Promise<unknown>[]) {
   };
 }
 
-const seeds = Array.from({ length: byTier({ quick: 6, ci: 20, soak: 1_000 }) }, (_, at) => firstSeed + at);
+const seeds = Array.from({ length: byTier({ quick: 6, ci: 6, soak: 1_000 }) }, (_, at) => firstSeed + at);
 
 test.for(seeds)("an order commits once, within its call (seed %d)", async (seed) => {
   const strays: Promise<unknown>[] = [];

@@ -13,6 +13,8 @@ export interface Layout {
   readonly coordinators: readonly string[];
   /** By participant: the address of its database; null: the SQLite file of its name in the directory. */
   readonly databases: Readonly<Record<string, string | null>>;
+  /** false: there are none, and so no Paxos Commit. */
+  readonly hasAcceptors?: boolean;
   readonly flags?: { readonly coordinator?: readonly string[]; readonly participant?: readonly string[] };
 }
 
@@ -29,16 +31,20 @@ export class ReleaseCluster {
     );
   }
 
-  private constructor({ directory, coordinators, databases, flags = {} }: Layout, ports: readonly number[]) {
+  private constructor(
+    { directory, coordinators, databases, hasAcceptors = true, flags = {} }: Layout,
+    ports: readonly number[],
+  ) {
     const free = [...ports];
     const server = (role: string, name: string, ...args: string[]) =>
       new Server(name, `127.0.0.1:${free.pop()}`, [role, "--node", name, "--wal-extend-bytes", "1048576", ...args]);
     const own = (name: string) => ["--directory", join(directory, name)];
     this.directory = directory;
-    this.acceptors = ["a1", "a2", "a3"].map((name) => server("acceptor", name, ...own(name)));
+    this.acceptors = (hasAcceptors ? ["a1", "a2", "a3"] : []).map((name) => server("acceptor", name, ...own(name)));
     const group = this.acceptors.map(({ name, address }) => `${name}@${address}`).join();
+    const accepting = hasAcceptors ? ["--acceptors", group] : [];
     this.coordinators = coordinators.map((name) =>
-      server("coordinator", name, ...own(name), "--acceptors", group, ...(flags.coordinator ?? [])),
+      server("coordinator", name, ...own(name), ...accepting, ...(flags.coordinator ?? [])),
     );
     const linked = ["--coordinators", this.addresses.join(), ...(flags.participant ?? [])];
     this.participants = Object.entries(databases).map(([name, url]) =>

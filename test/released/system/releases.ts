@@ -22,7 +22,9 @@ const OVER = ["committed", "aborted", "heuristic", "forgotten"];
 
 /** @param names of fixtures */
 export function describeReleases(names: readonly string[]): void {
-  describe.skipIf(serverKinds.some(isMissing))("released data", () => testReleases(names));
+  describe.skipIf(serverKinds.some(isMissing))("released data", () => {
+    testReleases(names);
+  });
 }
 
 function testReleases(names: readonly string[]): void {

@@ -13,6 +13,7 @@ import { examineOutbox } from "../../../participant/outbox/examine.ts";
 import { LARGEST_ROW_BYTES } from "../../../participant/outbox/table.ts";
 import { completeConfig } from "../../../runtime/host/config/index.ts";
 import { silentLog } from "../../../runtime/base/telemetry/logs/index.ts";
+import { inTurns } from "../../support/counts.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { outboxDefinition } from "../../support/outbox.ts";
 import { examplesOf } from "../../support/manual/page.ts";
@@ -86,6 +87,7 @@ const insert = (...rows: string[]): string =>
 describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) => {
   const dialect = kind === "mysql" ? "mariadb" : kind;
   const isAbsent = kind !== "sqlite" && isMissing(kind);
+  const hasTurn = inTurns(kind, dialect === "mariadb" ? ["mariadb", "mysql"] : [kind]);
   let server = files;
 
   beforeAll(async () => {
@@ -138,39 +140,45 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
     };
   }
 
-  test.skipIf(isAbsent)("a backlog keeps its order and its digits, also where SQL is refused", async () => {
-    const app = await serve("backlog", outboxDefinition(dialect), { sql: "refused" });
-    const bodies = Array.from({ length: 1_200 }, (_, at) =>
-      `{"n": ${at}0000000000000000001.10, "ü": "😀"}`.replace(" 00", " 1"),
-    );
-    await app.sql(insert(...bodies.map((body, at) => `'t', ${at === 0 ? "NULL" : "'ü'"}, '${body}'`)));
-    expect(await app.take(bodies.length)).toEqual(bodies.map((body, at) => `${at === 0 ? "" : "ü"} ${body}`));
-    await expect.poll(app.ids).toEqual([]);
-    await expect.poll(() => app.metric("nemcon_outbox_lag_seconds")).toBeLessThan(1);
-  });
+  test.runIf(hasTurn() && !isAbsent)(
+    "a backlog keeps its order and its digits, also where SQL is refused",
+    async () => {
+      const app = await serve("backlog", outboxDefinition(dialect), { sql: "refused" });
+      const bodies = Array.from({ length: 1_200 }, (_, at) =>
+        `{"n": ${at}0000000000000000001.10, "ü": "😀"}`.replace(" 00", " 1"),
+      );
+      await app.sql(insert(...bodies.map((body, at) => `'t', ${at === 0 ? "NULL" : "'ü'"}, '${body}'`)));
+      expect(await app.take(bodies.length)).toEqual(bodies.map((body, at) => `${at === 0 ? "" : "ü"} ${body}`));
+      await expect.poll(app.ids).toEqual([]);
+      await expect.poll(() => app.metric("nemcon_outbox_lag_seconds")).toBeLessThan(1);
+    },
+  );
 
-  test.skipIf(isAbsent)("bad rows are parked, block no other, and are sent by the logged statement", async () => {
-    const app = await serve("bad", UNCHECKED[dialect]);
-    const long = (bytes: number): string => `'"${"x".repeat(bytes)}"'`;
-    const deep = `'${"[".repeat(101)}${"]".repeat(101)}'`;
-    const bad = [
-      "'t', 'k', '{'",
-      "'', 'k', '1'",
-      "'t', 'k', NULL",
-      `'t', '${"k".repeat(257)}', '1'`,
-      `'t', 'k', ${deep}`,
-    ];
-    await app.sql(insert(...bad, `'t', 'k', ${long(LARGEST_ROW_BYTES)}`, "'t', 'k', '7'"));
-    await app.sql(insert(`'t', 'k', ${long(LARGEST_ROW_BYTES - 4)}`), insert("'t', 'k', '9'"));
-    expect((await app.take(3)).map(({ length }) => length)).toEqual([3, LARGEST_ROW_BYTES, 3]);
-    await expect.poll(app.ids).toEqual([-6, -5, -4, -3, -2, -1]);
-    await expect.poll(() => app.metric("nemcon_outbox_parked_rows")).toBe(6);
-    expect(app.logged()).toMatch(/The row 1 of the outbox outbox is parked under the id -1.*is not JSON/);
-    await expect.poll(() => app.logged()).toMatch(/The row 2 .* It has no topic/);
-    const [release = ""] = /UPDATE .*/.exec(app.logged()) ?? [];
-    await app.sql("DELETE FROM outbox WHERE id < -1", "UPDATE outbox SET body = '{}'", release);
-    expect(await app.take(1)).toEqual(["k {}"]);
-  });
+  test.runIf(hasTurn() && !isAbsent)(
+    "bad rows are parked, block no other, and are sent by the logged statement",
+    async () => {
+      const app = await serve("bad", UNCHECKED[dialect]);
+      const long = (bytes: number): string => `'"${"x".repeat(bytes)}"'`;
+      const deep = `'${"[".repeat(101)}${"]".repeat(101)}'`;
+      const bad = [
+        "'t', 'k', '{'",
+        "'', 'k', '1'",
+        "'t', 'k', NULL",
+        `'t', '${"k".repeat(257)}', '1'`,
+        `'t', 'k', ${deep}`,
+      ];
+      await app.sql(insert(...bad, `'t', 'k', ${long(LARGEST_ROW_BYTES)}`, "'t', 'k', '7'"));
+      await app.sql(insert(`'t', 'k', ${long(LARGEST_ROW_BYTES - 4)}`), insert("'t', 'k', '9'"));
+      expect((await app.take(3)).map(({ length }) => length)).toEqual([3, LARGEST_ROW_BYTES, 3]);
+      await expect.poll(app.ids).toEqual([-6, -5, -4, -3, -2, -1]);
+      await expect.poll(() => app.metric("nemcon_outbox_parked_rows")).toBe(6);
+      expect(app.logged()).toMatch(/The row 1 of the outbox outbox is parked under the id -1.*is not JSON/);
+      await expect.poll(() => app.logged()).toMatch(/The row 2 .* It has no topic/);
+      const [release = ""] = /UPDATE .*/.exec(app.logged()) ?? [];
+      await app.sql("DELETE FROM outbox WHERE id < -1", "UPDATE outbox SET body = '{}'", release);
+      expect(await app.take(1)).toEqual(["k {}"]);
+    },
+  );
 
   test.skipIf(isAbsent)("a table that is not fit is refused with its reason, and parked rows are counted", async () => {
     const database = `${kind}_unfit`;
@@ -224,7 +232,7 @@ describe.each(["sqlite", "postgres", "mariadb", "mysql"] as const)("%s", (kind) 
     expect(await app.take(1)).toEqual(["k 1"]);
   });
 
-  test.skipIf(isAbsent)("the manual's inbox takes each id once", async () => {
+  test.runIf(hasTurn() && !isAbsent)("the manual's inbox takes each id once", async () => {
     const database = `${kind}_inbox`;
     const [definition = "", ...inserts] = examplesOf(manual.inbox)
       .join()

@@ -7,6 +7,7 @@ import type { ConnectedClient } from "../../../node/client/client.ts";
 import { failureOfError, responseTo } from "../../../node/enlist/requests/own-answers.ts";
 import { decisionIn } from "../../../participant/decisions.ts";
 import { nemcon } from "../../cli/nemcon.ts";
+import { inTurns } from "../../support/counts.ts";
 import { isMissing, isPostgres, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ExternalCluster, until } from "../../support/databases/cluster.ts";
 
@@ -91,6 +92,8 @@ test("a one-phase commit whose result was lost with the journal is unknown, and 
 for (const kind of ["postgres", "mariadb"] as const)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     const [nodes, marks] = isPostgres(kind) ? ["nemcon.nodes", "nemcon.marks"] : ["nemcon_nodes", "nemcon_marks"];
+    // The tests of prepared branches run on both, since each kind has its own names and statements for them.
+    const hasTurn = inTurns(kind, ["postgres", "mariadb"]);
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
@@ -130,62 +133,68 @@ for (const kind of ["postgres", "mariadb"] as const)
       return { cluster, bank, marksDeleted, nothingPrepared, prepare, rollBack, dump };
     }
 
-    test("a restored journal keeps the name, keys and messages, and what it lacks is listed", async () => {
-      const { cluster, bank, marksDeleted } = await started();
-      const kept = await commit(cluster, pay(1), "first");
-      await marksDeleted();
-      const backup = await backUp(cluster);
-      const lost = await commit(cluster, pay(2));
-      await loseDirectory(cluster);
-      const said = await restore(cluster, backup);
-      expect(said).toContain(lost);
-      expect(said).not.toContain(kept);
-      expect(said).toContain("only their keys, messages and locks");
-      await cluster.serve("a");
-      expect(await commit(cluster, pay(1), "first")).toBe(kept);
-      await commit(cluster, pay(4));
-      expect(await bank.balances()).toEqual([107, 100]);
-      const response = await fetch(`http://${cluster.coordinator.address}/v1/messages/paid?at=a&waitMs=0`);
-      const { messages } = (await response.json()) as { messages: { body: number; position: string }[] };
-      expect(messages.map(({ body }) => body)).toEqual([1, 4]);
-      expect(Number(messages[1]?.position)).toBeGreaterThan(2);
-    });
+    test.runIf(hasTurn())(
+      "a restored journal keeps the name, keys and messages, and what it lacks is listed",
+      async () => {
+        const { cluster, bank, marksDeleted } = await started();
+        const kept = await commit(cluster, pay(1), "first");
+        await marksDeleted();
+        const backup = await backUp(cluster);
+        const lost = await commit(cluster, pay(2));
+        await loseDirectory(cluster);
+        const said = await restore(cluster, backup);
+        expect(said).toContain(lost);
+        expect(said).not.toContain(kept);
+        expect(said).toContain("only their keys, messages and locks");
+        await cluster.serve("a");
+        expect(await commit(cluster, pay(1), "first")).toBe(kept);
+        await commit(cluster, pay(4));
+        expect(await bank.balances()).toEqual([107, 100]);
+        const response = await fetch(`http://${cluster.coordinator.address}/v1/messages/paid?at=a&waitMs=0`);
+        const { messages } = (await response.json()) as { messages: { body: number; position: string }[] };
+        expect(messages.map(({ body }) => body)).toEqual([1, 4]);
+        expect(Number(messages[1]?.position)).toBeGreaterThan(2);
+      },
+    );
 
-    test("a key that a restored journal lacks is refused, unless its transaction had aborted", async () => {
-      const { cluster, bank } = await started();
-      const backup = await backUp(cluster);
-      const transact = (key: string, amount: number) =>
-        cluster.client.transact(
-          (tx) =>
-            tx
-              .on("a")
-              .sql(`UPDATE account SET balance = balance + ${amount} WHERE id = 1`)
-              .then(() => null),
-          { key, keyAt: "a" },
-        );
-      await commit(cluster, pay(1), "submitted");
-      expect(await transact("interactive", 2)).toMatchObject({ kind: "committed" });
-      await (await cluster.inDoubt([pay(4)], "aborted")).decide("no");
-      const prepared = await cluster.inDoubt([pay(8, 2)], "prepared");
-      const hashes = () => bank.sql(`SELECT id FROM ${marks} WHERE owner > 'key'`);
-      await until("the aborted key's hash is deleted", async () => (await hashes()).length === 3);
-      await loseDirectory(cluster);
-      await prepared.decide("yes");
-      await restore(cluster, backup);
-      await cluster.serve("a");
+    test.runIf(hasTurn())(
+      "a key that a restored journal lacks is refused, unless its transaction had aborted",
+      async () => {
+        const { cluster, bank } = await started();
+        const backup = await backUp(cluster);
+        const transact = (key: string, amount: number) =>
+          cluster.client.transact(
+            (tx) =>
+              tx
+                .on("a")
+                .sql(`UPDATE account SET balance = balance + ${amount} WHERE id = 1`)
+                .then(() => null),
+            { key, keyAt: "a" },
+          );
+        await commit(cluster, pay(1), "submitted");
+        expect(await transact("interactive", 2)).toMatchObject({ kind: "committed" });
+        await (await cluster.inDoubt([pay(4)], "aborted")).decide("no");
+        const prepared = await cluster.inDoubt([pay(8, 2)], "prepared");
+        const hashes = () => bank.sql(`SELECT id FROM ${marks} WHERE owner > 'key'`);
+        await until("the aborted key's hash is deleted", async () => (await hashes()).length === 3);
+        await loseDirectory(cluster);
+        await prepared.decide("yes");
+        await restore(cluster, backup);
+        await cluster.serve("a");
 
-      const refused = { kind: "aborted", reason: "KEY_EXPIRED", detail: expect.stringContaining("was restored") };
-      expect(await cluster.client.submit({ branches: [pay(1)], key: "submitted" })).toMatchObject(refused);
-      expect(await cluster.client.submit({ branches: [pay(8, 2)], key: "prepared" })).toMatchObject(refused);
-      expect(await transact("interactive", 2)).toMatchObject(refused);
-      const lookUp = (cluster.client as ConnectedClient).valueOfKey("interactive", "a", {});
-      await expect(lookUp.catch((thrown: unknown) => responseTo(failureOfError(thrown)))).resolves.toMatchObject({
-        status: 410,
-      });
-      const again = await commit(cluster, pay(4), "aborted");
-      expect(await commit(cluster, pay(4), "aborted")).toBe(again);
-      await expect.poll(() => bank.balances()).toEqual([107, 108]);
-    });
+        const refused = { kind: "aborted", reason: "KEY_EXPIRED", detail: expect.stringContaining("was restored") };
+        expect(await cluster.client.submit({ branches: [pay(1)], key: "submitted" })).toMatchObject(refused);
+        expect(await cluster.client.submit({ branches: [pay(8, 2)], key: "prepared" })).toMatchObject(refused);
+        expect(await transact("interactive", 2)).toMatchObject(refused);
+        const lookUp = (cluster.client as ConnectedClient).valueOfKey("interactive", "a", {});
+        await expect(lookUp.catch((thrown: unknown) => responseTo(failureOfError(thrown)))).resolves.toMatchObject({
+          status: 410,
+        });
+        const again = await commit(cluster, pay(4), "aborted");
+        expect(await commit(cluster, pay(4), "aborted")).toBe(again);
+        await expect.poll(() => bank.balances()).toEqual([107, 108]);
+      },
+    );
 
     test("no key commits without its hash", async () => {
       const { cluster, bank } = await started();
@@ -216,22 +225,25 @@ for (const kind of ["postgres", "mariadb"] as const)
       expect(await cluster.messages("a", "paid")).toEqual([1]);
     });
 
-    test("an undecided branch stays until its coordinator decides, whatever the operator has said", async () => {
-      const { cluster, bank, nothingPrepared } = await started();
-      const { id, decide } = await cluster.inDoubt([pay(5)]);
-      const backup = await backUp(cluster);
-      const [name] = await server.prepared();
-      await loseDirectory(cluster);
-      await restore(cluster, backup, "--decision", "abort");
-      await cluster.serve("a");
-      await cluster.logs(`${name} was prepared with a journal that is lost`);
-      await commit(cluster, pay(1, 2));
-      expect(await server.prepared()).toEqual([name]);
-      await decide("yes");
-      await nothingPrepared();
-      expect(await bank.balances()).toEqual([105, 101]);
-      await cluster.logs(`"transaction":"${id}","alarm":"outside-write"`);
-    });
+    test.runIf(hasTurn())(
+      "an undecided branch stays until its coordinator decides, whatever the operator has said",
+      async () => {
+        const { cluster, bank, nothingPrepared } = await started();
+        const { id, decide } = await cluster.inDoubt([pay(5)]);
+        const backup = await backUp(cluster);
+        const [name] = await server.prepared();
+        await loseDirectory(cluster);
+        await restore(cluster, backup, "--decision", "abort");
+        await cluster.serve("a");
+        await cluster.logs(`${name} was prepared with a journal that is lost`);
+        await commit(cluster, pay(1, 2));
+        expect(await server.prepared()).toEqual([name]);
+        await decide("yes");
+        await nothingPrepared();
+        expect(await bank.balances()).toEqual([105, 101]);
+        await cluster.logs(`"transaction":"${id}","alarm":"outside-write"`);
+      },
+    );
 
     test("a convoy of a lost journal commits once, with all its members", async () => {
       const cluster = await ExternalCluster.start();
@@ -278,7 +290,7 @@ for (const kind of ["postgres", "mariadb"] as const)
       expect(await bank.balances()).toEqual([105, 102]);
     });
 
-    test("a database that is older than the restored journal is not served", async () => {
+    test.runIf(hasTurn())("a database that is older than the restored journal is not served", async () => {
       const { cluster, marksDeleted, dump } = await started();
       const putBack = await dump();
       for (const amount of [1, 2]) {
@@ -294,38 +306,41 @@ for (const kind of ["postgres", "mariadb"] as const)
       expect(cluster.said).toContain("There may be more");
     });
 
-    test("what a restored database lacks is listed once, with keys, and counted in the refusal", async () => {
-      const { cluster, bank, marksDeleted, prepare, rollBack, dump } = await started();
-      const before = await commit(cluster, pay(1));
-      await marksDeleted();
-      const putBack = await dump();
-      const [lost, marked, prepared] = [
-        await commit(cluster, pay(2), "order-2"),
-        await commit(cluster, pay(3)),
-        await commit(cluster, pay(4)),
-      ];
-      await cluster.client.submit({
-        branches: [{ participant: "a", operations: [{ message: { topic: "t", body: 0 } }] }],
-      });
-      await marksDeleted();
-      await cluster.stop("a");
-      await putBack();
-      const owner = (await bank.sql(`SELECT owner FROM ${nodes} WHERE participant = 'a'`)).join();
-      await bank.sql(`INSERT INTO ${marks} VALUES ('${owner}', '${marked}')`);
-      await prepare(`nc1:${owner}:${prepared}`, "UPDATE account SET balance = 0");
-      await cluster.serve("a");
-      await cluster.logs("It lacks 1 committed transaction,");
-      await cluster.logs(`nc1:${owner}:${prepared}`);
-      await rollBack(`nc1:${owner}:${prepared}`);
-      await bank.sql(/UPDATE .*?' /.exec(cluster.said)?.[0] ?? "");
-      await cluster.logs("available again");
-      const lists = cluster.said.split("\n").filter((line) => line.includes('"lost":'));
-      expect(lists.map((line) => JSON.parse(line) as unknown)).toMatchObject([
-        { lost: [{ transaction: lost, key: "order-2" }] },
-      ]);
-      expect(cluster.said).not.toContain(before);
-      expect(cluster.said).not.toMatch(/There may be more|may have some/);
-    });
+    test.runIf(hasTurn())(
+      "what a restored database lacks is listed once, with keys, and counted in the refusal",
+      async () => {
+        const { cluster, bank, marksDeleted, prepare, rollBack, dump } = await started();
+        const before = await commit(cluster, pay(1));
+        await marksDeleted();
+        const putBack = await dump();
+        const [lost, marked, prepared] = [
+          await commit(cluster, pay(2), "order-2"),
+          await commit(cluster, pay(3)),
+          await commit(cluster, pay(4)),
+        ];
+        await cluster.client.submit({
+          branches: [{ participant: "a", operations: [{ message: { topic: "t", body: 0 } }] }],
+        });
+        await marksDeleted();
+        await cluster.stop("a");
+        await putBack();
+        const owner = (await bank.sql(`SELECT owner FROM ${nodes} WHERE participant = 'a'`)).join();
+        await bank.sql(`INSERT INTO ${marks} VALUES ('${owner}', '${marked}')`);
+        await prepare(`nc1:${owner}:${prepared}`, "UPDATE account SET balance = 0");
+        await cluster.serve("a");
+        await cluster.logs("It lacks 1 committed transaction,");
+        await cluster.logs(`nc1:${owner}:${prepared}`);
+        await rollBack(`nc1:${owner}:${prepared}`);
+        await bank.sql(/UPDATE .*?' /.exec(cluster.said)?.[0] ?? "");
+        await cluster.logs("available again");
+        const lists = cluster.said.split("\n").filter((line) => line.includes('"lost":'));
+        expect(lists.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+          { lost: [{ transaction: lost, key: "order-2" }] },
+        ]);
+        expect(cluster.said).not.toContain(before);
+        expect(cluster.said).not.toMatch(/There may be more|may have some/);
+      },
+    );
 
     /** The state of a standby that is so little behind that it has the newest generation. */
     async function withLastCommitLost(isRunning: boolean) {
@@ -344,21 +359,24 @@ for (const kind of ["postgres", "mariadb"] as const)
       return { ...all, lost };
     }
 
-    test("a database that lacks only its last commit is refused, also after a restart, until it is accepted", async () => {
-      const { cluster, bank, lost } = await withLastCommitLost(true);
-      await server.kill();
-      await server.start();
-      await cluster.logs(`"lost":[{"transaction":"${lost}","key":"order-2"}]`);
-      await cluster.stop("a");
-      cluster.said = "";
-      await cluster.serve("a");
-      await cluster.logs("It lacks 1 committed transaction,");
-      expect(await cluster.client.submit({ branches: [pay(4)] })).toMatchObject({ reason: "RESOURCE_FAILED" });
-      await bank.sql(/UPDATE .*?' /.exec(cluster.said)?.[0] ?? "");
-      await cluster.logs("available again");
-      await commit(cluster, pay(8));
-      expect(await bank.balances()).toEqual([109, 100]);
-    });
+    test.runIf(hasTurn())(
+      "a database that lacks only its last commit is refused, also after a restart, until it is accepted",
+      async () => {
+        const { cluster, bank, lost } = await withLastCommitLost(true);
+        await server.kill();
+        await server.start();
+        await cluster.logs(`"lost":[{"transaction":"${lost}","key":"order-2"}]`);
+        await cluster.stop("a");
+        cluster.said = "";
+        await cluster.serve("a");
+        await cluster.logs("It lacks 1 committed transaction,");
+        expect(await cluster.client.submit({ branches: [pay(4)] })).toMatchObject({ reason: "RESOURCE_FAILED" });
+        await bank.sql(/UPDATE .*?' /.exec(cluster.said)?.[0] ?? "");
+        await cluster.logs("available again");
+        await commit(cluster, pay(8));
+        expect(await bank.balances()).toEqual([109, 100]);
+      },
+    );
 
     test("a confirmed commit that is prepared again is committed again, and nothing is refused", async () => {
       const { cluster, bank, lost, nothingPrepared } = await withLastCommitLost(false);
@@ -396,21 +414,24 @@ for (const kind of ["postgres", "mariadb"] as const)
       await cluster.logs("available again");
     });
 
-    test("a branch that has committed since the journal's backup is not lost for lack of its mark", async () => {
-      const { cluster, bank, marksDeleted } = await started();
-      const { decide } = await cluster.inDoubt([pay(5)]);
-      const backup = await backUp(cluster);
-      await decide("yes");
-      await cluster.settled();
-      await marksDeleted();
-      await loseDirectory(cluster);
-      await restore(cluster, backup);
-      await cluster.serve("a");
-      await commit(cluster, pay(1));
-      expect(await bank.balances()).toEqual([106, 100]);
-    });
+    test.runIf(hasTurn())(
+      "a branch that has committed since the journal's backup is not lost for lack of its mark",
+      async () => {
+        const { cluster, bank, marksDeleted } = await started();
+        const { decide } = await cluster.inDoubt([pay(5)]);
+        const backup = await backUp(cluster);
+        await decide("yes");
+        await cluster.settled();
+        await marksDeleted();
+        await loseDirectory(cluster);
+        await restore(cluster, backup);
+        await cluster.serve("a");
+        await commit(cluster, pay(1));
+        expect(await bank.balances()).toEqual([106, 100]);
+      },
+    );
 
-    test("a database that does not say how old it is gets a list that may be too long", async () => {
+    test.runIf(hasTurn())("a database that does not say how old it is gets a list that may be too long", async () => {
       const { cluster, bank, marksDeleted } = await started();
       const id = await commit(cluster, pay(1));
       await marksDeleted();

@@ -3,12 +3,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { inTurns } from "../../support/counts.ts";
 import { allServerKinds, isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { add, ADD, ExternalCluster, until } from "../../support/databases/cluster.ts";
 
 for (const kind of allServerKinds)
   describe.skipIf(isMissing(kind))(`on ${kind}`, () => {
     const isPostgres = kind.endsWith("postgres");
+    const hasTurn = inTurns(kind, isPostgres ? ["postgres", "newest-postgres"] : ["mariadb", "mysql"]);
     let server: DatabaseServer;
     beforeAll(async () => void (server = await startServer(kind)));
     afterAll(() => server.close());
@@ -68,55 +70,61 @@ for (const kind of allServerKinds)
       );
     });
 
-    test("an interactive transaction goes on after a statement has failed, without that statement", async () => {
-      const { client, a, b } = await twoBanks();
-      const tx = await client.begin();
-      await tx.on("a").sql(ADD, [5, 1]);
-      await expect(tx.on("a").sql(ADD, [-500, 1])).rejects.toMatchObject({ details: { abortReason: "CONSTRAINT" } });
-      await expect(tx.on("a").sql("UPDATE account SET balance = 0", [], { expect: { rows: 1 } })).rejects.toThrow(
-        /changed 2 row/,
-      );
-      for (const sql of [
-        "COMMIT",
-        "/* SELECT */ ;commit",
-        "ROLLBACK",
-        "SET autocommit = 1",
-        "SELECT 1; COMMIT",
-        "XA RECOVER",
-        "PREPARE TRANSACTION 'x'",
-      ])
-        await expect(tx.on("a").sql(sql), sql).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
-      expect((await tx.on("a").sql("SELECT sum(balance) FROM account;", [], { forUpdate: true })).rows).toEqual([
-        ["205"],
-      ]);
-      expect(await a.sql("SELECT sum(balance) FROM account")).toEqual([["200"]]);
-      await tx.on("b").sql(ADD, [-5, 1]);
-      expect((await tx.commit()).kind).toBe("committed");
-      expect([await a.balances(), await b.balances()]).toEqual([
-        [105, 100],
-        [95, 100],
-      ]);
-    });
+    test.runIf(hasTurn())(
+      "an interactive transaction goes on after a statement has failed, without that statement",
+      async () => {
+        const { client, a, b } = await twoBanks();
+        const tx = await client.begin();
+        await tx.on("a").sql(ADD, [5, 1]);
+        await expect(tx.on("a").sql(ADD, [-500, 1])).rejects.toMatchObject({ details: { abortReason: "CONSTRAINT" } });
+        await expect(tx.on("a").sql("UPDATE account SET balance = 0", [], { expect: { rows: 1 } })).rejects.toThrow(
+          /changed 2 row/,
+        );
+        for (const sql of [
+          "COMMIT",
+          "/* SELECT */ ;commit",
+          "ROLLBACK",
+          "SET autocommit = 1",
+          "SELECT 1; COMMIT",
+          "XA RECOVER",
+          "PREPARE TRANSACTION 'x'",
+        ])
+          await expect(tx.on("a").sql(sql), sql).rejects.toMatchObject({ reason: "OPERATION_FAILED" });
+        expect((await tx.on("a").sql("SELECT sum(balance) FROM account;", [], { forUpdate: true })).rows).toEqual([
+          ["205"],
+        ]);
+        expect(await a.sql("SELECT sum(balance) FROM account")).toEqual([["200"]]);
+        await tx.on("b").sql(ADD, [-5, 1]);
+        expect((await tx.commit()).kind).toBe("committed");
+        expect([await a.balances(), await b.balances()]).toEqual([
+          [105, 100],
+          [95, 100],
+        ]);
+      },
+    );
 
-    test("transactions that read and then write lose no update, also of the application beside them", async () => {
-      const { client, a } = await twoBanks({ connections: "3" });
-      const increment = () =>
-        client.transact(async (tx) => {
-          const { rows } = await tx.on("a").sql("SELECT balance FROM account WHERE id = 1");
-          await tx.on("a").sql("UPDATE account SET balance = ? WHERE id = 1", [Number(rows[0]?.[0]) + 1]);
-          await tx.on("b").sql(ADD, [1, 1]);
-        });
-      const outcomes = Promise.all(Array.from({ length: 8 }, increment));
-      // The server may choose the application's statement to end a deadlock.
-      const beside = await Promise.allSettled(
-        [1, 2, 3].map(() => a.sql("UPDATE account SET balance = balance + 1000 WHERE id = 1")),
-      );
-      expect((await outcomes).filter(({ kind: outcome }) => outcome !== "committed")).toEqual([]);
-      expect(await a.balances()).toEqual([
-        108 + 1000 * beside.filter(({ status }) => status === "fulfilled").length,
-        100,
-      ]);
-    });
+    test.runIf(hasTurn())(
+      "transactions that read and then write lose no update, also of the application beside them",
+      async () => {
+        const { client, a } = await twoBanks({ connections: "3" });
+        const increment = () =>
+          client.transact(async (tx) => {
+            const { rows } = await tx.on("a").sql("SELECT balance FROM account WHERE id = 1");
+            await tx.on("a").sql("UPDATE account SET balance = ? WHERE id = 1", [Number(rows[0]?.[0]) + 1]);
+            await tx.on("b").sql(ADD, [1, 1]);
+          });
+        const outcomes = Promise.all(Array.from({ length: 8 }, increment));
+        // The server may choose the application's statement to end a deadlock.
+        const beside = await Promise.allSettled(
+          [1, 2, 3].map(() => a.sql("UPDATE account SET balance = balance + 1000 WHERE id = 1")),
+        );
+        expect((await outcomes).filter(({ kind: outcome }) => outcome !== "committed")).toEqual([]);
+        expect(await a.balances()).toEqual([
+          108 + 1000 * beside.filter(({ status }) => status === "fulfilled").length,
+          100,
+        ]);
+      },
+    );
 
     // On MariaDB and MySQL the looks of other participants could keep the server's tables of locks stale.
     test.for(isPostgres ? [0] : [0, 3])(
@@ -151,7 +159,7 @@ for (const kind of allServerKinds)
       },
     );
 
-    test("a row that the application keeps locked is a conflict", async () => {
+    test.runIf(hasTurn())("a row that the application keeps locked is a conflict", async () => {
       const { client, a } = await twoBanks({ "times.lockWaitMs": "100" });
       const name = `outside-${a.database}`;
       // A prepared transaction keeps its locks without a session.
@@ -164,24 +172,27 @@ for (const kind of allServerKinds)
       expect(outcome).toMatchObject({ reason: "CONFLICT", participant: "a" });
     });
 
-    test("with locking reads, two transactions can't both change what the other one has read in another database", async () => {
-      const { client, a, b } = await twoBanks({ isolation: "locking-reads" });
-      const both = [await client.begin(), await client.begin()];
-      for (const tx of both)
-        for (const bank of ["a", "b"]) await tx.on(bank).sql("SELECT balance FROM account WHERE id = 1");
-      await Promise.allSettled(
-        both.map((tx, at) =>
-          tx
-            .on(at === 0 ? "a" : "b")
-            .sql(ADD, [-100, 1])
-            .then(() => tx.commit()),
-        ),
-      );
-      expect([await a.balances(), await b.balances()]).toEqual([
-        [0, 100],
-        [100, 100],
-      ]);
-    });
+    test.runIf(hasTurn())(
+      "with locking reads, two transactions can't both change what the other one has read in another database",
+      async () => {
+        const { client, a, b } = await twoBanks({ isolation: "locking-reads" });
+        const both = [await client.begin(), await client.begin()];
+        for (const tx of both)
+          for (const bank of ["a", "b"]) await tx.on(bank).sql("SELECT balance FROM account WHERE id = 1");
+        await Promise.allSettled(
+          both.map((tx, at) =>
+            tx
+              .on(at === 0 ? "a" : "b")
+              .sql(ADD, [-100, 1])
+              .then(() => tx.commit()),
+          ),
+        );
+        expect([await a.balances(), await b.balances()]).toEqual([
+          [0, 100],
+          [100, 100],
+        ]);
+      },
+    );
 
     test("an abort ends a statement that would run for long, and frees its rows", async () => {
       const { client, a } = await twoBanks();
@@ -212,60 +223,63 @@ for (const kind of allServerKinds)
       expect(await a.balances()).toEqual([100, 100]);
     });
 
-    test("keys, messages, locks and the owner's operations commit with the database's branch", async () => {
-      const { cluster, client, a, b } = await twoBanks();
-      const operations = join(cluster.directory, "operations.yaml");
-      const statements = [
-        `UPDATE account SET balance = balance - :amount${isPostgres ? "::int" : ""} WHERE id = 1`,
-        "SELECT balance FROM account WHERE id = 1",
-      ];
-      writeFileSync(operations, JSON.stringify({ charge: { arguments: { amount: "integer" }, statements } }));
-      await cluster.stop("a");
-      await cluster.serve("a", { operations });
-      const charge = (key: string, amount: number) =>
-        client.submit({
-          key,
-          branches: [
-            {
-              participant: "a",
-              operations: [{ message: { topic: "paid", body: amount } }, { call: "charge", arguments: { amount } }],
-            },
-          ],
-        });
-      const answers = [...(await Promise.all([charge("one", 7), charge("one", 7)])), await charge("one", 7)];
-      for (const answer of answers)
-        expect(answer).toMatchObject({ kind: "committed", results: { a: [{}, { rows: [[93]] }] } });
-      expect(await charge("one", 8)).toMatchObject({ reason: "KEY_REUSED" });
-      expect(await charge("two", 800)).toMatchObject({ reason: "CONSTRAINT" });
-      expect(await cluster.messages("a", "paid")).toEqual([7]);
+    test.runIf(hasTurn())(
+      "keys, messages, locks and the owner's operations commit with the database's branch",
+      async () => {
+        const { cluster, client, a, b } = await twoBanks();
+        const operations = join(cluster.directory, "operations.yaml");
+        const statements = [
+          `UPDATE account SET balance = balance - :amount${isPostgres ? "::int" : ""} WHERE id = 1`,
+          "SELECT balance FROM account WHERE id = 1",
+        ];
+        writeFileSync(operations, JSON.stringify({ charge: { arguments: { amount: "integer" }, statements } }));
+        await cluster.stop("a");
+        await cluster.serve("a", { operations });
+        const charge = (key: string, amount: number) =>
+          client.submit({
+            key,
+            branches: [
+              {
+                participant: "a",
+                operations: [{ message: { topic: "paid", body: amount } }, { call: "charge", arguments: { amount } }],
+              },
+            ],
+          });
+        const answers = [...(await Promise.all([charge("one", 7), charge("one", 7)])), await charge("one", 7)];
+        for (const answer of answers)
+          expect(answer).toMatchObject({ kind: "committed", results: { a: [{}, { rows: [[93]] }] } });
+        expect(await charge("one", 8)).toMatchObject({ reason: "KEY_REUSED" });
+        expect(await charge("two", 800)).toMatchObject({ reason: "CONSTRAINT" });
+        expect(await cluster.messages("a", "paid")).toEqual([7]);
 
-      const done = new AbortController();
-      await client.consume("paid", { at: "a", as: "b", signal: done.signal }, async (messages, tx) => {
-        for (const { body } of messages) await tx.on("b").sql(ADD, [Number(body), 1]);
-        done.abort();
-      });
-      const old = await client.lock("job", { at: "a" }, async (lock) => lock);
-      const fenced = (lock: typeof old) =>
-        client.transact((tx) => Promise.all([tx.on("b").sql(ADD, [1, 2]), tx.on("b").fence(lock)]));
-      expect(await client.lock("job", { at: "a" }, fenced)).toMatchObject({ kind: "committed" });
-      expect(await fenced(old)).toMatchObject({ reason: "LOCK_LOST" });
-      for (const value of ["first", "second"])
-        expect(
-          await client.transact(
-            (tx) =>
-              tx
-                .on("b")
-                .sql("SELECT 1")
-                .then(() => tx.on("a").sql(ADD, [1, 2]))
-                .then(() => value),
-            { key: "three", keyAt: "a" },
-          ),
-        ).toMatchObject({ value: "first" });
-      expect([await a.balances(), await b.balances()]).toEqual([
-        [93, 101],
-        [107, 101],
-      ]);
-    });
+        const done = new AbortController();
+        await client.consume("paid", { at: "a", as: "b", signal: done.signal }, async (messages, tx) => {
+          for (const { body } of messages) await tx.on("b").sql(ADD, [Number(body), 1]);
+          done.abort();
+        });
+        const old = await client.lock("job", { at: "a" }, async (lock) => lock);
+        const fenced = (lock: typeof old) =>
+          client.transact((tx) => Promise.all([tx.on("b").sql(ADD, [1, 2]), tx.on("b").fence(lock)]));
+        expect(await client.lock("job", { at: "a" }, fenced)).toMatchObject({ kind: "committed" });
+        expect(await fenced(old)).toMatchObject({ reason: "LOCK_LOST" });
+        for (const value of ["first", "second"])
+          expect(
+            await client.transact(
+              (tx) =>
+                tx
+                  .on("b")
+                  .sql("SELECT 1")
+                  .then(() => tx.on("a").sql(ADD, [1, 2]))
+                  .then(() => value),
+              { key: "three", keyAt: "a" },
+            ),
+          ).toMatchObject({ value: "first" });
+        expect([await a.balances(), await b.balances()]).toEqual([
+          [93, 101],
+          [107, 101],
+        ]);
+      },
+    );
 
     test("no branch inherits a lock, a variable, a temporary table or a column's old type", async () => {
       const { client, a } = await twoBanks({ connections: "1" });
@@ -285,25 +299,31 @@ for (const kind of allServerKinds)
     });
 
     if (isPostgres)
-      test("an answer is not read past its limit, and a caller can't make a commit asynchronous", async () => {
-        const { client, a } = await twoBanks();
-        const submit = (...all: string[]) =>
-          client.submit({ branches: [{ participant: "a", operations: all.map((sql) => ({ sql })) }] });
-        expect(await submit("DO $$ BEGIN RAISE NOTICE '%', repeat('x', 9000000); END $$")).toMatchObject({
-          reason: "LIMIT_EXCEEDED",
-        });
-        await a.sql("ALTER TABLE nemcon.marks ADD CHECK (current_setting('synchronous_commit') = 'on')");
-        expect(await submit("SET LOCAL synchronous_commit = off")).toMatchObject({ kind: "committed" });
-      });
+      test.runIf(hasTurn())(
+        "an answer is not read past its limit, and a caller can't make a commit asynchronous",
+        async () => {
+          const { client, a } = await twoBanks();
+          const submit = (...all: string[]) =>
+            client.submit({ branches: [{ participant: "a", operations: all.map((sql) => ({ sql })) }] });
+          expect(await submit("DO $$ BEGIN RAISE NOTICE '%', repeat('x', 9000000); END $$")).toMatchObject({
+            reason: "LIMIT_EXCEEDED",
+          });
+          await a.sql("ALTER TABLE nemcon.marks ADD CHECK (current_setting('synchronous_commit') = 'on')");
+          expect(await submit("SET LOCAL synchronous_commit = off")).toMatchObject({ kind: "committed" });
+        },
+      );
 
     if (isPostgres)
-      test("a deferred constraint fails the transaction, and a setting ends with its branch", async () => {
-        const { client, a } = await twoBanks({ connections: "1" });
-        await a.sql("CREATE TABLE entry (account INT REFERENCES account DEFERRABLE INITIALLY DEFERRED)");
-        const branch = { participant: "a", operations: [{ sql: "INSERT INTO entry VALUES (9)" }] };
-        for (const branches of [[branch], [branch, add("b", 1)]])
-          expect(await client.submit({ branches })).toMatchObject({ reason: "CONSTRAINT" });
-        await client.transact((tx) => tx.on("a").sql("SELECT set_config('search_path', 'nowhere', false)"));
-        expect(await client.submit({ branches: [add("a", 1)] })).toMatchObject({ kind: "committed" });
-      });
+      test.runIf(hasTurn())(
+        "a deferred constraint fails the transaction, and a setting ends with its branch",
+        async () => {
+          const { client, a } = await twoBanks({ connections: "1" });
+          await a.sql("CREATE TABLE entry (account INT REFERENCES account DEFERRABLE INITIALLY DEFERRED)");
+          const branch = { participant: "a", operations: [{ sql: "INSERT INTO entry VALUES (9)" }] };
+          for (const branches of [[branch], [branch, add("b", 1)]])
+            expect(await client.submit({ branches })).toMatchObject({ reason: "CONSTRAINT" });
+          await client.transact((tx) => tx.on("a").sql("SELECT set_config('search_path', 'nowhere', false)"));
+          expect(await client.submit({ branches: [add("a", 1)] })).toMatchObject({ kind: "committed" });
+        },
+      );
   });

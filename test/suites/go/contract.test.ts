@@ -1,11 +1,11 @@
 /** The contract in the module for Go, on both of its drivers. */
 
 import { describe, expect, test } from "vitest";
-import { caseNamed, firstCases, rules } from "../../contract/cases.ts";
+import { caseNamed, firstCases } from "../../contract/cases.ts";
 import { describeFailedEndings, overFaultyWire } from "../../contract/failed-endings.ts";
 import { behindPgbouncer } from "../../contract/pooled.ts";
 import { testRaces } from "../../contract/races.ts";
-import { describeContract, sharedStages } from "../../contract/suite.ts";
+import { describeContract, sharedStages, shareOf } from "../../contract/suite.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { isPgbouncerMissing } from "../../support/pgbouncer.ts";
 import { DRIVERS, sharedService } from "./service.ts";
@@ -19,7 +19,7 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       overFaultyWire((url) => start(driver, url)),
       { outbox: "outbox" },
     );
-    describeContract(stage, "go", driver === "pgx" ? rules : firstCases(3));
+    describeContract(stage, "go", driver === "pgx" ? shareOf("postgres") : firstCases(3));
     describeFailedEndings(stage);
     testRaces(stage, "go");
   });

@@ -2,6 +2,7 @@
 
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { Puppet } from "../../contract/puppet.ts";
+import { inTurns } from "../../support/counts.ts";
 import { sharedCoordinator, sharedServer } from "../../support/enlist/servers.ts";
 import { shared } from "../../support/shared.ts";
 import { countedWire } from "../../support/counted-wire.ts";
@@ -69,6 +70,7 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
 
   describe.for(DRIVERS)("on the driver %s", (driver) => {
     const name = `traps${driver}`;
+    const hasTurn = inTurns(driver, DRIVERS);
     const site = shared(name, async () => {
       await server().create(name, ...SCHEMA);
       const database = server().urlOf(name);
@@ -131,10 +133,13 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       expect(await tripsOf(() => post("prepared-rows", "", service))).toBeLessThanOrEqual(20 + 5);
     });
 
-    test("a statement without a context is also refused without a ticket, and a migration runs in Outside", async () => {
-      expect([await post("no-context-gorm"), await takeSales()]).toEqual([matching("WithContext"), ""]);
-      expect(await post("migrate")).toBe("200 <nil>");
-    });
+    test.runIf(hasTurn())(
+      "a statement without a context is also refused without a ticket, and a migration runs in Outside",
+      async () => {
+        expect([await post("no-context-gorm"), await takeSales()]).toEqual([matching("WithContext"), ""]);
+        expect(await post("migrate")).toBe("200 <nil>");
+      },
+    );
 
     test.runIf(driver === "postgres")("COPY without a ticket, and several results, work as on the pool", async () => {
       expect([await post("copy"), await takeSales()]).toEqual(["200 <nil>", "a"]);
@@ -142,7 +147,7 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       expect(await order("two-results", "commit")).toEqual(["200 [1 2 3] <nil>", "committed"]);
     });
 
-    test("two calls of one transaction find and delete different rows by their keys", async () => {
+    test.runIf(hasTurn())("two calls of one transaction find and delete different rows by their keys", async () => {
       await server().sql(name, "INSERT INTO sale VALUES ('a'), ('b'), ('c')");
       const tx = await site().client.begin();
       for (const path of ["remove-a", "remove-b"])
@@ -150,31 +155,37 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       expect([(await tx.commit()).kind, await takeSales()]).toEqual(["committed", "c"]);
     });
 
-    test("a statement in Outside commits by itself", async () => {
+    test.runIf(hasTurn())("a statement in Outside commits by itself", async () => {
       expect(await joined("outside", "abort")).toEqual(["200 <nil>", "aborted", "a"]);
     });
 
-    test("a gRPC call is sent without a ticket, in Outside, and after the commit with its context's values", async () => {
-      expect([await post("grpc-guarded"), await takeSales()]).toEqual(["200 ok", "named"]);
-      expect(await joined("grpc-outside", "abort")).toEqual(["200 ok", "aborted", "called,named"]);
-      expect(await order("grpc-after-commit", "commit")).toEqual(["200 ok", "committed"]);
-      await expect.poll(takeSales).toBe("north");
-    });
+    test.runIf(hasTurn())(
+      "a gRPC call is sent without a ticket, in Outside, and after the commit with its context's values",
+      async () => {
+        expect([await post("grpc-guarded"), await takeSales()]).toEqual(["200 ok", "named"]);
+        expect(await joined("grpc-outside", "abort")).toEqual(["200 ok", "aborted", "called,named"]);
+        expect(await order("grpc-after-commit", "commit")).toEqual(["200 ok", "committed"]);
+        await expect.poll(takeSales).toBe("north");
+      },
+    );
 
-    test("a GET that lacks its ticket reads and locks, and reports a refused write that it has ignored", async () => {
-      const get = async (path: string) => {
-        const headers = { "Nemcon-Context": "0".repeat(32) };
-        const response = await fetch(`${site().service.origin}/traps/${path}`, { headers });
-        return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
-      };
-      expect([await get("lock"), await get("ignored-writes"), await takeSales()]).toEqual([
-        "200 0",
-        matching("^500 .*no ticket"),
-        "",
-      ]);
-    });
+    test.runIf(hasTurn())(
+      "a GET that lacks its ticket reads and locks, and reports a refused write that it has ignored",
+      async () => {
+        const get = async (path: string) => {
+          const headers = { "Nemcon-Context": "0".repeat(32) };
+          const response = await fetch(`${site().service.origin}/traps/${path}`, { headers });
+          return `${response.status} ${response.headers.get("Nemcon-Failure") ?? (await response.text())}`;
+        };
+        expect([await get("lock"), await get("ignored-writes"), await takeSales()]).toEqual([
+          "200 0",
+          matching("^500 .*no ticket"),
+          "",
+        ]);
+      },
+    );
 
-    test("a made-up ticket gets a 400, a repeated one a 500, and both name the library", async () => {
+    test.runIf(hasTurn())("a made-up ticket gets a 400, a repeated one a 500, and both name the library", async () => {
       const init = { method: "POST", headers: { "Nemcon-Ticket": "made up" } };
       const { status, headers } = await fetch(`${site().service.origin}/traps/sell`, init);
       expect([status, headers.get("Nemcon-Library")]).toEqual([400, matching(String.raw`^nemcon-go/\d+\.\d+\.\d+$`)]);
@@ -184,7 +195,7 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       expect([twice[1], await takeSales()]).toEqual([matching("^500 TICKET_REFUSED"), ""]);
     });
 
-    test("Join prepares unless its work fails, and only runs the work without a ticket", async () => {
+    test.runIf(hasTurn())("Join prepares unless its work fails, and only runs the work without a ticket", async () => {
       expect(await joined("join/sell", "commit")).toEqual(["200 <nil>", "committed", "a"]);
       expect(await joined("join/sell", "abort")).toEqual(["200 <nil>", "aborted", ""]);
       expect(await joined("join/error", "commit")).toEqual(["200 sold out", "aborted", ""]);
@@ -199,7 +210,7 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       expect([await post("late-error"), await takeSales()]).toEqual(expected);
     });
 
-    test("work after the decision survives a panic of earlier work", async () => {
+    test.runIf(hasTurn())("work after the decision survives a panic of earlier work", async () => {
       await order("effects", "commit");
       await expect.poll(() => server().sql(name, "DELETE FROM sale RETURNING id")).toEqual([["committed"]]);
     });
@@ -238,7 +249,7 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       expect([(await tx.commit()).kind, await takeSales()]).toEqual(["aborted", ""]);
     });
 
-    test("requests for one row come through a pool that is smaller than their number", async () => {
+    test.runIf(hasTurn())("requests for one row come through a pool that is smaller than their number", async () => {
       const service = await ownService({ poolSize: 2 });
       const users = Array.from({ length: 8 }, (_, at) =>
         at % 4 === 0 ? post("count", "", service) : order("count", at % 4 === 1 ? "abort" : "commit", service),
@@ -247,12 +258,15 @@ describe.skipIf(isMissing("postgres"))("Go", () => {
       await expect.poll(() => server().sql(name, "TABLE counter")).toEqual([["6"]]);
     });
 
-    test("one connection is enough for a request, and a second one in Outside is refused by name", async () => {
-      const service = await ownService({ poolSize: 1 });
-      for (const path of ["goroutines", "open-rows", "gorm-prepared"])
-        expect(await joined(path, "commit", service)).toEqual([matching("^200"), "committed", "a,b"]);
-      expect(await joined("outside", "commit", service)).toEqual([matching("^500 OVERLOADED"), "aborted", ""]);
-    });
+    test.runIf(hasTurn())(
+      "one connection is enough for a request, and a second one in Outside is refused by name",
+      async () => {
+        const service = await ownService({ poolSize: 1 });
+        for (const path of ["goroutines", "open-rows", "gorm-prepared"])
+          expect(await joined(path, "commit", service)).toEqual([matching("^200"), "committed", "a,b"]);
+        expect(await joined("outside", "commit", service)).toEqual([matching("^500 OVERLOADED"), "aborted", ""]);
+      },
+    );
 
     test("idle connections that have died fail no request with a ticket", async () => {
       await Promise.all(Array.from({ length: 6 }, () => post("count")));

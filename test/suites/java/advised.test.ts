@@ -25,7 +25,7 @@ async function openShop() {
   const folder = mkdtempSync(join(tmpdir(), "nemcon-advised-"));
   const source = fileURLToPath(new URL("Advised.java", import.meta.url));
   const [java, server, ports] = await Promise.all([
-    javaOrms(folder, ["-parameters", "-d", ".", source], true, "boot-advice"),
+    javaOrms(folder, ["-parameters", source], true, "boot-advice"),
     startServer("postgres"),
     freePorts(5),
   ]);

@@ -69,7 +69,7 @@ async function startShop() {
   const folder = ownFolder();
   const source = fileURLToPath(new URL("Bookshop.java", import.meta.url));
   const [java, mysql] = await Promise.all([
-    javaOrms(folder, ["-parameters", "-d", ".", source], true, "boot-3"),
+    javaOrms(folder, ["-parameters", source], true, "boot-3"),
     startServer("mysql"),
   ]);
   onTestFinished(() => mysql.close());

@@ -21,7 +21,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
 
   test("behind the filter, a Spring Boot request keeps its meaning or aborts with the cause", async () => {
     const folder = ownFolder();
-    const java = await javaOrms(folder, ["-d", ".", join(import.meta.dirname, "Boot.java")]);
+    const java = await javaOrms(folder, [join(import.meta.dirname, "Boot.java")]);
     const { url, order, sold } = await stockOn(server);
     const port = await startService(folder, [...java, "stock.Boot", url])("", "", "");
     const post = postTo(port);
@@ -60,7 +60,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
     "Spring joins where a plain request would write, with routing that is %s and pools without auto-commit",
     async (kind) => {
       const folder = ownFolder();
-      const java = await javaOrms(folder, ["-d", ".", join(import.meta.dirname, "Tenants.java")]);
+      const java = await javaOrms(folder, [join(import.meta.dirname, "Tenants.java")]);
       const { cluster, url, order, sold } = await stockOn(server);
       const other = `tenant_${kind}`;
       await server.create(other, "CREATE TABLE sale (id text)");

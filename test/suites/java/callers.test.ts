@@ -21,10 +21,7 @@ for (const [stack, kind] of STACKS.slice(0, byTier({ quick: 1, ci: 1, soak: 2 })
   describe.skipIf(isMissing(kind))(`on ${stack} with ${kind}`, () => {
     const build = async (folder: string) => {
       mkdirSync(folder);
-      return [
-        ...(await javaOrms(folder, ["-parameters", "-d", ".", ...sources], true, stack)),
-        "callers.Callers",
-      ] as const;
+      return [...(await javaOrms(folder, ["-parameters", ...sources], true, stack)), "callers.Callers"] as const;
     };
     const shop = testCallers(build, kind, {
       overlaps: true,

@@ -9,6 +9,7 @@ import { Pool } from "pg";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { enlist } from "../../../node/enlist/index.ts";
 import { startPuppet, type Puppet } from "../../contract/puppet.ts";
+import { coveredWith } from "../../support/counts.ts";
 import { ownFolder } from "../../support/programs.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { javaLibraries, javaOrms, javaStarter, runIn } from "../../support/orms.ts";
@@ -57,12 +58,13 @@ describe.skipIf(isMissing("postgres"))("Spring Cloud", () => {
       const place = places[stack];
       let server: DatabaseServer;
       let shop: Puppet;
+      const shareOf = (ways: readonly string[]) => coveredWith(stack, ["boot-3", "boot-4"], ways);
 
       beforeAll(async () => {
         const folder = join(group.directory, `${stack}-classes`);
         mkdirSync(folder);
         const source = fileURLToPath(new URL("Cloud.java", import.meta.url));
-        const compiled = javaOrms(folder, ["-d", ".", source], true, stack);
+        const compiled = javaOrms(folder, [source], true, stack);
         server = kind === "postgres" ? postgres : await startServer(kind);
         await server.create("shop", ...SCHEMA, ...(kind === "postgres" ? [LOSE] : []));
         const { host, username } = new URL(server.urlOf("shop"));
@@ -118,12 +120,12 @@ describe.skipIf(isMissing("postgres"))("Spring Cloud", () => {
         await expect.poll(state, { message: path }).toBe(expected);
       }
 
-      test.for([...BY_ADDRESS, ...BY_NAME])("a call by %s follows its order", async (way) => {
+      test.for([...shareOf(BY_ADDRESS), ...BY_NAME])("a call by %s follows its order", async (way) => {
         await expectState(`/orders/${way}?then=answer`, 200, "a reserved|");
         await expectState(`/orders/${way}?then=refuse`, 200, "|");
       });
 
-      test.for(BY_NAME)("a local rollback around a call by %s is refused", (way) =>
+      test.for(shareOf(BY_NAME))("a local rollback around a call by %s is refused", (way) =>
         expectState(`/orders/${way}?then=undo`, 500, "|"),
       );
 

@@ -26,7 +26,7 @@ async function openShop() {
   const directory = mkdtempSync(join(tmpdir(), "nemcon-grpc-"));
   const source = fileURLToPath(new URL("OverGrpc.java", import.meta.url));
   const [java, postgres, ports] = await Promise.all([
-    javaOrms(directory, ["-d", ".", source], true, "grpc"),
+    javaOrms(directory, [source], true, "grpc"),
     startServer("postgres"),
     freePorts(3),
   ]);

@@ -21,11 +21,10 @@ import { describeOnMysql, rival, steps, type Site, type Stack } from "../../cont
 const built = shared("spring-on-mysql", async () => {
   const directory = mkdtempSync(join(tmpdir(), "nemcon-java-"));
   const files = ["OnMySql.java", "./Puppet.java"];
-  const java = await javaOrms(directory, [
-    "-d",
-    ".",
-    ...files.map((each) => fileURLToPath(new URL(each, import.meta.url))),
-  ]);
+  const java = await javaOrms(
+    directory,
+    files.map((each) => fileURLToPath(new URL(each, import.meta.url))),
+  );
   return { directory, java, close: () => rmSync(directory, { recursive: true }) };
 });
 

@@ -69,7 +69,7 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
         .join("");
     writeFileSync(join(folder, "Shop.java"), programOf(new URL("Shop.java", import.meta.url), take));
     expect(examples, "examples that do not run").toEqual([]);
-    java = await javaOrms(folder, ["-d", ".", "Shop.java"]);
+    java = await javaOrms(folder, ["Shop.java"]);
     [places, postgres] = await Promise.all([placesFor(["shop", "stock"]), startServer("postgres"), group.start()]);
     await postgres.create("shop", ...SCHEMA);
     await postgres.create("stock", "CREATE TABLE reserved (n int)", "CREATE TABLE visits (n int)");

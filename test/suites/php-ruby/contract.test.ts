@@ -4,11 +4,11 @@ import { describe } from "vitest";
 import { describeFailedEndings, overFaultyWire } from "../../contract/failed-endings.ts";
 import { describeParts, sharedPartsSite } from "../../contract/parts.ts";
 import { testRaces } from "../../contract/races.ts";
-import { describeContract, sharedStages } from "../../contract/suite.ts";
+import { describeContract, sharedStages, shareOf } from "../../contract/suite.ts";
 import { describeXa } from "../../contract/xa.ts";
 import { FRAMEWORKS, isFrameworkMissing, startApplication } from "../../support/frameworks/launch.ts";
 import { shared } from "../../support/shared.ts";
-import { inSoak } from "../../support/counts.ts";
+import { coveredWith, inSoak } from "../../support/counts.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { isNewestMissing, NEWEST } from "../../support/newest.ts";
 
@@ -28,7 +28,8 @@ describe.skipIf(frameworks.length === 0)("on SQLite", () => {
 
   describe.for(frameworks)("%s", (implementation) => {
     const puppet = shared(`parts-${implementation}`, () => startApplication(implementation, site().file, site().url));
-    describeParts(site, puppet, { implementation, hasEffects: true });
+    const choose = (choices: number[][]) => coveredWith(implementation, frameworks, choices);
+    describeParts(site, puppet, { implementation, hasEffects: true, choose });
   });
 });
 
@@ -40,7 +41,7 @@ describe.skipIf(frameworks.length === 0 || isMissing("postgres"))("on PostgreSQL
       startApplication(name, url, sidecar, { env: { ...POOLED, ...env } }),
     );
     const stage = stages(name + version, start, { outbox: "outbox" });
-    describeContract(stage, name);
+    describeContract(stage, name, shareOf("postgres"));
     describeFailedEndings(stage);
     testRaces(stage, name);
   });

@@ -5,7 +5,7 @@ import { firstCases } from "../../contract/cases.ts";
 import { describeFailedEndings, overFaultyWire } from "../../contract/failed-endings.ts";
 import { behindPgbouncer } from "../../contract/pooled.ts";
 import { testRaces } from "../../contract/races.ts";
-import { describeContract, sharedStages, type StartPuppet } from "../../contract/suite.ts";
+import { describeContract, sharedStages, shareOf, type StartPuppet } from "../../contract/suite.ts";
 import { isMissing } from "../../support/database-servers.ts";
 import { isPgbouncerMissing } from "../../support/pgbouncer.ts";
 import { ORMS, pythonPuppet } from "./puppets/start.ts";
@@ -16,7 +16,7 @@ describe.skipIf(isMissing("postgres"))("on PostgreSQL", () => {
   describe.for(ORMS)("%s", (name) => {
     const start: StartPuppet = (url, { participant }, coordinator) => pythonPuppet(name, url, participant, coordinator);
     const stage = stages(name, overFaultyWire(start));
-    describeContract(stage, name);
+    describeContract(stage, name, shareOf("postgres"));
     describeFailedEndings(stage);
     testRaces(stage, name);
 

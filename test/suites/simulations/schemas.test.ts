@@ -12,7 +12,7 @@ import { expect, test } from "vitest";
 import { byTier, firstSeed } from "../../support/counts.ts";
 import { runOverSchemas } from "../../lab/simulate/schemas/run.ts";
 
-const runs = Number(process.env["NEMCON_SCHEMAS_RUNS"] ?? byTier({ quick: 4, ci: 10, soak: 1_000 }));
+const runs = Number(process.env["NEMCON_SCHEMAS_RUNS"] ?? byTier({ quick: 4, ci: 4, soak: 1_000 }));
 
 /** What the runs have to meet, or they prove less than this file says. */
 const COVERED = [

@@ -27,7 +27,7 @@ import { plainShape, plainStatement } from "../../participant/resources/sqlite/g
 import { contents, openWatched, show, showResult } from "../../participant/resources/sqlite/plain.ts";
 import { byTier, firstSeed } from "../../support/counts.ts";
 
-const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 8, ci: 10, soak: 50 }));
+const runs = Number(process.env["NEMCON_SERIAL_RUNS"] ?? byTier({ quick: 8, ci: 8, soak: 50 }));
 const first = Number(process.env["NEMCON_SERIAL_SEED"] ?? firstSeed);
 
 /** One item of a branch, and what it was told; null: that it failed. */

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 import type { Browser, Page } from "playwright-core";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isFrameworkMissing } from "../../support/frameworks/launch.ts";
 import { openBrowser, whyNoBrowser } from "../../support/chromium.ts";
 import { inSoak } from "../../support/counts.ts";
@@ -25,9 +25,12 @@ const isAbsent = isMissing("postgres") || isFrameworkMissing("rails") || isFrame
 describe.skipIf(isAbsent || whyNoBrowser !== null)("a form", () => {
   const services = new Services([...shops, "go"]);
   let browser: Browser;
+  // A new page costs a process, so the tests share one.
+  let page: Page;
 
   beforeAll(async () => {
     [browser] = await Promise.all([openBrowser(), services.start()]);
+    page = await browser.newPage();
     await services.postgres.sql("go", "CREATE SEQUENCE tries");
   });
   afterAll(() => Promise.all([browser.close(), services.close()]));
@@ -35,17 +38,16 @@ describe.skipIf(isAbsent || whyNoBrowser !== null)("a form", () => {
   describe.each(shops.flatMap((shop) => storesOf(shop).map((store) => [shop, store] as const)))(
     "of %s, with the sessions' store %s",
     (shop, store) => {
-      beforeAll(() => services.restartWith(shop, { SESSIONS: store }));
+      // The first store of each shop is the one with which it starts.
+      if (store !== "server") beforeAll(() => services.restartWith(shop, { SESSIONS: store }));
 
-      async function withCart(): Promise<Page> {
-        const page = await browser.newPage();
-        onTestFinished(() => page.close());
+      async function fillCart(): Promise<void> {
+        await page.context().clearCookies();
         await page.goto(`${at(services.portOf(shop))}/shop/add`);
-        return page;
       }
 
       /** The handler saves the order, and calls a service. @returns the cart, the message, and the rows of both */
-      async function order(page: Page, steps: readonly string[], ofCallee: readonly string[] = []): Promise<string> {
+      async function order(steps: readonly string[], ofCallee: readonly string[] = []): Promise<string> {
         const name = randomUUID();
         const save = `INSERT INTO orders VALUES ('${name}')`;
         const call = `CALL ${services.addressAt(shop, "go")}/orders ${JSON.stringify({ steps: [save, ...ofCallee] })}`;
@@ -58,11 +60,11 @@ describe.skipIf(isAbsent || whyNoBrowser !== null)("a form", () => {
       }
 
       test("that is refused after a call shows its message, keeps its cart, and leaves no row", async () => {
-        const page = await withCart();
+        await fillCart();
         expect([
-          await order(page, ["CALL", "REFUSE Sold out."]),
-          await order(page, ["CALL", "REJECT Your card is declined."]),
-          await order(page, ["CALL", "EMPTY CART"]),
+          await order(["CALL", "REFUSE Sold out."]),
+          await order(["CALL", "REJECT Your card is declined."]),
+          await order(["CALL", "EMPTY CART"]),
         ]).toEqual(["1 | Sold out. | 00", "1 | Your card is declined. | 00", "0 | Placed. | 11"]);
       });
 
@@ -70,17 +72,17 @@ describe.skipIf(isAbsent || whyNoBrowser !== null)("a form", () => {
       test.skipIf(shop === "django" && /database|cached/.test(store))(
         "shows its message also if the service that it calls has aborted",
         async () => {
-          const page = await withCart();
+          await fillCart();
           expect([
-            await order(page, ["CALL", "REFUSE Sold out."], ["REFUSE No."]),
-            await order(page, ["CALL", `${shop === "django" ? "REFUSE" : "REJECT"} Try later.`], ["RAISE"]),
+            await order(["CALL", "REFUSE Sold out."], ["REFUSE No."]),
+            await order(["CALL", `${shop === "django" ? "REFUSE" : "REJECT"} Try later.`], ["RAISE"]),
           ]).toEqual(["1 | Sold out. | 00", "1 | Try later. | 00"]);
         },
       );
 
       test("is placed by a rerun, which finds the cart that the first run has emptied", async () => {
-        const page = await withCart();
-        expect(await order(page, ["EMPTY CART", "RENEW", "CALL"], [LOSES_ONCE])).toBe("0 | Placed. | 11");
+        await fillCart();
+        expect(await order(["EMPTY CART", "RENEW", "CALL"], [LOSES_ONCE])).toBe("0 | Placed. | 11");
       });
     },
   );

@@ -70,7 +70,12 @@ async function open(queue: QueueName, route: string) {
   const database = `shop_${(databases += 1)}`;
   await server().create(database);
   const url = server().urlOf(database);
-  const cluster = await ReleaseCluster.open({ directory, coordinators: ["c"], databases: { shop: url, other: null } });
+  const cluster = await ReleaseCluster.open({
+    directory,
+    coordinators: ["c"],
+    databases: { shop: url, other: null },
+    hasAcceptors: false,
+  });
   onTestFinished(() => cluster.kill());
   writeFileSync(cluster.fileOf("other"), "");
   await cluster.start(cluster.servers, main);

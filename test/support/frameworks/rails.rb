@@ -2,6 +2,7 @@
 
 # A Rails application with the gem, under Puma. launch.ts describes its requests.
 
+require_relative "compile_cache"
 require "logger"
 require "rails"
 %w[active_record active_job action_controller action_mailer].each { require "#{_1}/railtie" }

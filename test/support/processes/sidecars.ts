@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "../../../runtime/host/process/ports.ts";
+import { shortLog } from "../command.ts";
 import type { DatabaseServer } from "../database-servers.ts";
 import { launch, type Running } from "../launch.ts";
 import { eventually, Server } from "./processes.ts";
@@ -50,7 +51,7 @@ export class Sidecar {
 
   async start(): Promise<void> {
     this.earlier = this.said;
-    this.running = launch(["sidecar", ...this.args], { env: { ...process.env, ...this.env } });
+    this.running = launch(["sidecar", ...this.args], { env: { ...process.env, ...shortLog, ...this.env } });
     await eventually(
       () => `${this.place.name} is ready\n${this.said}`,
       () => this.isReady(),

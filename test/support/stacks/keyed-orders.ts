@@ -11,6 +11,8 @@ import { at } from "../processes/sidecars.ts";
 
 const ORDERS = byTier({ quick: 40, ci: 40, soak: 500 });
 const USERS = 4;
+/** After a failure. Quicker repeats would take the processors from the process that starts. */
+const PAUSE_MS = byTier({ quick: 400, ci: 400, soak: 100 });
 /** An order may have to outlast the start of a JVM on a busy machine. */
 const ORDER_MS = 240_000;
 const LOG_TAIL = 4_000;
@@ -46,7 +48,7 @@ export function keyedOrders(services: Services) {
   const repeatUntilDone = (name: string, chain: readonly Name[]): Promise<void> => {
     let answer: Answer | undefined;
     const isDone = async (): Promise<boolean> => {
-      if (answer !== undefined) await sleep(100);
+      if (answer !== undefined) await sleep(PAUSE_MS);
       answer = await post(name, chain);
       return answer.status === 200;
     };

@@ -320,7 +320,7 @@ describe("while another program has the lock", () => {
   });
 });
 
-const seeds = Array.from({ length: byTier({ quick: 3, ci: 10, soak: 200 }) }, (_, at) => firstSeed + at);
+const seeds = Array.from({ length: byTier({ quick: 3, ci: 3, soak: 200 }) }, (_, at) => firstSeed + at);
 
 test.for(seeds)("every call that is put off is asked for again, whatever happens to its branch (SEED=%i)", (seed) => {
   const { file, other, resource, ready, commit, abort, write } = open();

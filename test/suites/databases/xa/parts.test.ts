@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { NemconError, type Transaction } from "../../../../node/client/index.ts";
+import { sampled } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import type { TicketRow } from "../../../support/xa-holder.ts";
 import { pageOf } from "../../../support/manual/page.ts";
@@ -261,7 +262,7 @@ describe.skipIf(isMissing("mysql"))("on MySQL", () => {
     expect(await free()).toBe("7,10");
   });
 
-  test.for(["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])(
+  test.for(sampled(["REPEATABLE READ", "READ COMMITTED", "SERIALIZABLE"], 2))(
     "at %s two transactions make 64 calls each, in turns, and both commit",
     async (level) => {
       const { client, name, holder, free, sql } = await site(level.replace(" ", "").toLowerCase());

@@ -5,6 +5,7 @@ import { caseNamed, caseOf, rules } from "../../../contract/cases.ts";
 import { callPuppet } from "../../../contract/puppet.ts";
 import { mysqlPuppet } from "../../../contract/puppets/node.ts";
 import { expectCase, sharedStages } from "../../../contract/suite.ts";
+import { coveredWith } from "../../../support/counts.ts";
 import { isMissing } from "../../../support/database-servers.ts";
 import { sharedOrms } from "../../../support/enlist/servers.ts";
 
@@ -29,7 +30,8 @@ for (const kind of ["mariadb", "mysql"] as const)
       (await stage().run(caseOf({ case: "", steps }), [1])).played[0]!;
 
     test.for([...ofGuard, ...others.map(caseNamed)])("$case", async (given) => {
-      for (const stage of [text, prepared]) await expectCase(stage, "mysql", given, [1, 2]);
+      for (const stage of coveredWith(kind, ["mariadb", "mysql"], [text, prepared]))
+        await expectCase(stage, "mysql", given, [1, 2]);
     });
 
     test.for([

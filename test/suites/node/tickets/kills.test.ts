@@ -18,6 +18,8 @@ import { eventually, main } from "../../../support/processes/processes.ts";
 import { grpcProxy, MISTREATMENTS, proxy, service } from "../../../support/processes/services.ts";
 
 const NAMES = ["orders", "stock", "ledger"];
+/** After a failure. Quicker repeats would take the processors from the process that starts. */
+const PAUSE_MS = inSoak ? 50 : 250;
 const PROTOCOLS = ["2pc", "3pc", "paxos-commit"];
 const KINDS = ["explicit", "enlisted", "grpc", "shared", "mariadb"] as const;
 type ServiceKind = (typeof KINDS)[number];
@@ -110,7 +112,7 @@ test.for(RUNS)("orders of $kind services under $protocols", async ({ kind, proto
       const id = told.push("unknown") - 1;
       const answer = fetch(`${url}/${id}/${protocols[id % protocols.length]}`, { method: "POST" });
       count((told[id] = await answer.then((response) => response.text()).catch(() => "unknown")));
-      if (told[id] !== "committed") await sleep(50);
+      if (told[id] !== "committed") await sleep(PAUSE_MS);
     }
   });
   const furtherCommits = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 /** What has gone wrong in the transactions of Laravel's users, and the settings that its guides recommend. */
 
 import { describe } from "vitest";
+import { sampled } from "../../../support/counts.ts";
 import { isFrameworkMissing } from "../../../support/frameworks/launch.ts";
 import { testReports, type Report } from "../../../support/frameworks/reports.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -492,7 +493,11 @@ const OF_OCTANE: readonly Report[] = [
 describe.skipIf(isFrameworkMissing("laravel") || isMissing("postgres"))("Laravel", () => {
   const site = { files: FILES, schema: SCHEMA };
   const ofAllVersions = REPORTS.filter(({ needs }) => needs === undefined);
-  testReports("laravel", { ...site, name: "reports", env: { PERSISTENT: "1" } }, ofAllVersions);
+  testReports(
+    "laravel",
+    { ...site, name: "reports", env: { PERSISTENT: "1" } },
+    isNewestMissing ? ofAllVersions : sampled(ofAllVersions, 4),
+  );
 
   describe.skipIf(isNewestMissing)("of the newest version", () => {
     testReports("laravel", { ...site, name: "newest", env: { ...NEWEST, PERSISTENT: "1", WORKERS: "4" } }, REPORTS);

@@ -2,6 +2,7 @@
 
 # The program of test/contract/callers.ts on Rails: `callers.rb URL PORT`. The step `EVAL CODE` runs Ruby.
 
+require_relative "../../../support/frameworks/compile_cache"
 require "logger"
 require "rails"
 %w[active_record active_job action_controller].each { require "#{_1}/railtie" }

@@ -1,6 +1,7 @@
 /** What has gone wrong in the transactions of Rails' users, and the settings that its guides recommend. */
 
 import { describe } from "vitest";
+import { sampled } from "../../../support/counts.ts";
 import { isFrameworkMissing } from "../../../support/frameworks/launch.ts";
 import { testReports, type Report } from "../../../support/frameworks/reports.ts";
 import { isMissing } from "../../../support/database-servers.ts";
@@ -286,7 +287,7 @@ describe.skipIf(isFrameworkMissing("rails") || isMissing("postgres"))("Rails", (
   const files = { "config/initializers/models.rb": MODELS };
   const site = { files, schema: ["CREATE SCHEMA tenant"] };
   const ofAllVersions = REPORTS.filter(({ needs }) => needs === undefined);
-  testReports("rails", { ...site, name: "reports" }, ofAllVersions);
+  testReports("rails", { ...site, name: "reports" }, isNewestMissing ? ofAllVersions : sampled(ofAllVersions, 4));
 
   describe.skipIf(isNewestMissing)("of the newest version", () => {
     testReports("rails", { ...site, name: "newest", env: NEWEST }, REPORTS);

@@ -28,6 +28,8 @@ import { coveredWith, inSoak } from "../../../support/counts.ts";
 import * as manual from "../../../support/manual/sections.ts";
 
 const KILLS = Number(process.env["KILLS"] ?? (inSoak ? 36 : 2));
+/** After a failure. Quicker repeats would take the processors from the process that starts. */
+const PAUSE_MS = inSoak ? 50 : 200;
 const PROTOCOLS = ["2pc", "3pc", "paxos-commit"];
 const page = readFileSync(new URL(`../../../../${manual.protosRecipe}`, import.meta.url), "utf8");
 const random = new SeededRandom(Number(process.env["SEED"] ?? 1));
@@ -89,7 +91,12 @@ describe.each(Object.entries(programs))("an application in %s", (language, build
     const left = await startAccount(program);
     const right = await startAccount(program);
     const databases = { left: left.url, right: right.url };
-    const cluster = await ReleaseCluster.open({ directory: freshDirectory(), coordinators: ["c"], databases });
+    const cluster = await ReleaseCluster.open({
+      directory: freshDirectory(),
+      coordinators: ["c"],
+      databases,
+      hasAcceptors: protocol === "paxos-commit",
+    });
     onTestFinished(() => cluster.kill());
     await cluster.start();
     const client = connect(cluster.addresses[0]);
@@ -109,7 +116,7 @@ describe.each(Object.entries(programs))("an application in %s", (language, build
         ];
         const outcome = await client.submit({ branches, protocol }).catch(() => null);
         if (outcome !== null) transfer.told = outcome.kind === "aborted" ? outcome.reason : outcome.kind;
-        if (transfer.told !== "committed") await sleep(50);
+        if (transfer.told !== "committed") await sleep(PAUSE_MS);
       }
     });
     const furtherCommits = (): Promise<void> => {
@@ -121,7 +128,7 @@ describe.each(Object.entries(programs))("an application in %s", (language, build
       [cluster.named("left")],
       [cluster.named("c")],
       [right, cluster.named("right")],
-      [left, right, cluster.named("a1")],
+      [left, right, ...cluster.acceptors.slice(0, 1)],
       [right, cluster.named("c")],
     ];
     for (let round = 0; round < KILLS; round += 1) {

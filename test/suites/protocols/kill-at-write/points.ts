@@ -1,8 +1,9 @@
 /**
  * Each process killed right before and right after each of its forced writes in turn, alone or with all others
  * at that moment, in a short scenario that has every kind of transaction: a fault point in the journal. All of
- * them in the soak, or with WRITES=all, which takes half an hour. CI takes every eleventh write under the two default
- * protocols. The other protocols, and `npm test` with a named file, take a seeded sample.
+ * them in the soak, or with WRITES=all, which takes half an hour. Under the two default protocols CI takes one of each
+ * process's first writes, and under Paxos Commit also the eleventh after it. The other protocols, and `npm test` with a
+ * named file, take a seeded sample.
  * The traces are judged, too.
  */
 
@@ -135,11 +136,13 @@ export function killAtWrites(protocol: ProtocolName): void {
       "$protocol: $process killed $company $when its forced writes in turn",
       async (point) => {
         const stride = takesAll ? 1 : STRIDE;
+        // Outside the soak, a further run would only find that the scenario has no such write.
+        const mostMet = takesAll ? Number.POSITIVE_INFINITY : protocols[protocol].acceptor === null ? 1 : 2;
         let [met, kills, missed] = [0, 0, 0];
         // One write more or less from run to run: what was written together may come apart.
         for (
           let write = 1 + ((firstSeed + points.indexOf(point)) % Math.min(stride, LEAST_WRITES));
-          missed < 2;
+          missed < 2 && met < mostMet;
           write += stride
         ) {
           const killed = await again(point, write);

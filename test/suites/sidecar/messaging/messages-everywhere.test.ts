@@ -84,6 +84,7 @@ test.skipIf(isMissing("postgres") || program === null)(
     const cluster = await ReleaseCluster.open({
       directory: temporaryDirectory(),
       coordinators: ["c1", "c2"],
+      hasAcceptors: false,
       databases,
     });
     onTestFinished(() => cluster.kill());

@@ -5,6 +5,7 @@
  */
 
 import { spawn, type ChildProcess } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -76,7 +77,8 @@ async function order(customer: number): Promise<void> {
     const message = { topic: "orders", key: String(customer), body: { id, customer } };
     const insert = { sql: "INSERT INTO booked (id, customer) VALUES (?, ?)", parameters: [id, customer] };
     const request = { key: newKey(), branches: [{ participant: "bank-a", operations: [insert, { message }] }] };
-    for (let kind = ""; kind !== "committed";) kind = (await client.submit(request).catch(() => ({ kind: "" }))).kind;
+    // Repeats without a pause would take the processors from the process that starts.
+    while ((await client.submit(request).catch(() => null))?.kind !== "committed") await sleep(100);
   }
 }
 

@@ -15,6 +15,8 @@ import { ITEMS, Side } from "./side.ts";
 const USERS = 6;
 /** So many orders commit before and after each disturbance. */
 const COMMITS = byTier({ quick: 6, ci: 6, soak: 20 });
+/** After a failure. Quicker repeats would take the processors from the process that starts. */
+const PAUSE_MS = byTier({ quick: 200, ci: 200, soak: 50 });
 const PROTOCOLS = ["2pc", "3pc", "paxos-commit"] as const;
 /** The last callee throws, the caller throws, a gateway repeats the last call, or the caller gives up while the callee works. */
 const FAULTS = ["callee", "caller", "repeat", "impatience"] as const;
@@ -105,7 +107,7 @@ export class Shop {
         (outcome) => (outcome.kind === "aborted" ? `aborted ${outcome.reason}` : outcome.kind),
         (error: unknown) => `threw ${String(error)}`,
       );
-    if (order.told !== "committed") await sleep(50);
+    if (order.told !== "committed") await sleep(PAUSE_MS);
     // A request without a ticket gets a connection that parts have used.
     if (!random.chance(0.3)) return;
     const response = await fetch(last.origin, posting([`INSERT INTO plain VALUES ('${order.ref}')`])).catch(() => null);

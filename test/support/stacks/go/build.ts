@@ -1,10 +1,10 @@
 /** Builds Go programs on the module in go/, such as the service of the proxy's tests. */
 
-import { cpSync, mkdirSync } from "node:fs";
+import { cpSync, globSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { version } from "../../../../runtime/host/process/index.ts";
-import { runIn, type CommandLine } from "../../orms.ts";
+import { BUILDS, madeOnce, runIn, type CommandLine } from "../../orms.ts";
 
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
 
@@ -16,8 +16,16 @@ export async function buildWithModule(folder: string): Promise<CommandLine> {
     `-replace=nemcon.invalid/nemcon${path}=${join(root, "go", path)}`,
   ]);
   await runIn(folder, ["go", "mod", "edit", ...edits]);
-  await runIn(folder, ["go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", "service", "."]);
-  return [join(folder, "service")];
+  const inputs = [folder, join(root, "go")].flatMap((cwd) =>
+    globSync("**/{*.go,go.mod}", { cwd })
+      .toSorted()
+      .map((file) => readFileSync(join(cwd, file), "utf8")),
+  );
+  // Go's own cache keeps no linked program.
+  const built = await madeOnce(join(BUILDS, "go"), inputs.join(), (own) =>
+    runIn(folder, ["go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", join(own, "service"), "."]),
+  );
+  return [join(built, "service")];
 }
 
 export function buildGo(folder: string): Promise<CommandLine> {

@@ -7,5 +7,5 @@ import { javaOrms, type CommandLine } from "../../orms.ts";
 export async function buildSpring(folder: string): Promise<CommandLine> {
   mkdirSync(folder, { recursive: true });
   const steps = fileURLToPath(new URL("Steps.java", import.meta.url));
-  return [...(await javaOrms(folder, ["-d", ".", steps])), "steps.Steps"];
+  return [...(await javaOrms(folder, [steps])), "steps.Steps"];
 }

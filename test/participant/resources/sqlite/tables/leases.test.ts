@@ -276,6 +276,6 @@ test("nobody gets the lock while another one can be sure of it, and tokens rise,
         else holders.ask(each.kind, `holder ${each.who}`, each.doubt);
       for (const bench of benches.splice(0)) bench.close();
     }),
-    { numRuns: byTier({ quick: 6, ci: 10, soak: 80 }) },
+    { numRuns: byTier({ quick: 6, ci: 6, soak: 80 }) },
   );
 });
