@@ -60,7 +60,7 @@ const AGAIN_MS = 10_000;
 const WATCHED_MS = 5_000;
 
 /** Programs that use the cluster in place of the schedule's clients, over real databases that they back up and restore. */
-export interface Application {
+export interface SimulatedApplication {
   backUp(fault: Fault & { kind: "replaced" }): void;
   restore(fault: Fault & { kind: "replaced" }): void;
   /** Whether it has nothing left to do. */
@@ -78,7 +78,7 @@ export interface RunOptions {
   /** The storage of a node; null or absent: the simulated disk and resource. */
   readonly store?: (node: NodeId) => Store | null;
   /** Called before the nodes start. */
-  readonly application?: (world: World, report: (rule: RuleName, what: string) => void) => Application;
+  readonly application?: (world: World, report: (rule: RuleName, what: string) => void) => SimulatedApplication;
   /** Ends the run as soon as one of these rules is broken. */
   readonly until?: readonly RuleName[];
 }
@@ -121,7 +121,7 @@ class Run {
   private readonly keyed: { readonly clients: KeyedClients; readonly rules: KeyRules } | null = null;
   private readonly convoys: { readonly clients: ConvoyClients; readonly rules: ConvoyRules } | null = null;
   private readonly relay: SimulatedRelay | null = null;
-  private readonly application: Application | null;
+  private readonly application: SimulatedApplication | null;
 
   constructor(schedule: Schedule, options: RunOptions) {
     this.schedule = schedule;

@@ -2,7 +2,7 @@
 
 import { attend } from "../../../../lab/simulate/actors/operator.ts";
 import { capabilitiesOf, namesIn } from "../../../../lab/simulate/capabilities.ts";
-import type { Application } from "../../../../lab/simulate/run.ts";
+import type { SimulatedApplication } from "../../../../lab/simulate/run.ts";
 import { CHAOS_MS } from "../../../../lab/simulate/schedule/schedule.ts";
 import type { World } from "../../../../lab/simulate/world/world.ts";
 import type { ConnectedClient } from "../../../../node/client/client.ts";
@@ -21,7 +21,7 @@ const AGAIN_MS = 500;
 /** A consumer goes back within 20 seconds, and a lost worker keeps its lane for 60. */
 const IDLE_MS = 65_000;
 
-export class Services implements Application {
+export class Services implements SimulatedApplication {
   private readonly world: World;
   private readonly plan: RestoresPlan;
   private readonly stores: ReadonlyMap<string, ServiceStore>;
