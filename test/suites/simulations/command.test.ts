@@ -40,7 +40,7 @@ test("shows a planted bug with its shrunk schedule and the command that runs it 
 
 test("shows a broken takeover with its story and its command, and refuses options that takeovers lack", async () => {
   const takeovers = ["simulate", "--workload", "takeovers"];
-  const { code, stdout } = await nemcon([...takeovers, "--seed", "2", "--bug", "repeat-over-any-row"]);
+  const { code, stdout } = await nemcon([...takeovers, "--seed", "19", "--bug", "repeat-over-any-row"]);
   expect(code).toBe(1);
   expect(stdout).toMatch(/serves P1 as incarnation 1[^]*broken: (told is kept|fenced)/);
   expect(stdout).toMatch(
