@@ -56,7 +56,8 @@ test("each kind has a turn before any has its second, and a slow kind gets no mo
 
 test("every job is the first one of some soak", () => {
   const withoutSeed = (command: string): string => command.replace(/(SEED=|--seed )\d+/, "");
-  const firsts = Array.from({ length: 1_000 }, (_, seed) => withoutSeed(turnsFrom(seed, 1)[0]?.command ?? ""));
+  const length = kinds.length * Math.max(...kinds.map(({ jobs }) => jobs.length));
+  const firsts = Array.from({ length }, (_, seed) => withoutSeed(turnsFrom(seed, 1)[0]?.command ?? ""));
   expect(new Set(firsts)).toEqual(new Set(kinds.flatMap(({ jobs }) => jobs.map((job) => withoutSeed(job(1).command)))));
 });
 

@@ -4,6 +4,7 @@
  */
 
 import { expect, test } from "vitest";
+import { casesNamed } from "../../../lab/bench/cases.ts";
 import { inCi, inSoak } from "../../support/counts.ts";
 import { smoke } from "./smoke.ts";
 
@@ -11,14 +12,8 @@ import { smoke } from "./smoke.ts";
 const STACKS = inSoak ? ["node", "django", "rails", "laravel", "spring", "go"] : ["node"];
 
 test.runIf(inCi).each(STACKS)("%s commits, and its data is right", async (stack) => {
-  const { measurements } = await smoke("--only", `${stack}-code-keyed-x10,${stack}-proxy-keyed`);
-  expect(measurements.map(({ way }) => way)).toEqual(["plain", "code-keyed", "plain", "proxy-keyed"]);
+  const manual = casesNamed(`${stack}-manual-paced`).map(({ name }) => name);
+  const { measurements } = await smoke("--only", [`${stack}-code-keyed-x10`, `${stack}-proxy-keyed`, ...manual].join());
+  const ways = ["plain", "code-keyed", "plain", "proxy-keyed", ...manual.flatMap(() => ["manual", "code"])];
+  expect(measurements.map(({ way }) => way)).toEqual(ways);
 });
-
-test.runIf(inSoak).each(["go", "spring"])(
-  "%s commits with manual two-phase commit, also at a fixed rate",
-  async (stack) => {
-    const { measurements } = await smoke("--only", `${stack}-manual-hot,${stack}-manual-paced`);
-    expect(measurements.map(({ way }) => way)).toEqual(["manual", "code", "manual", "code"]);
-  },
-);
