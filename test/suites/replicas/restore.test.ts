@@ -112,7 +112,9 @@ test.for(["text", "interrupted"])(
     await server.start();
     await group.until("both are committed", async () => (await postgres.sql("silent", "TABLE entry")).length === 2);
     await group.until("only the true alarm is left", async () => !(await waitingAt(server.address)).includes(whole));
-    expect(await server.metric('nemcon_waiting_transactions{state="heuristic",node="coordinator.*"}')).toBe(1);
+    await expect
+      .poll(() => server.metric('nemcon_waiting_transactions{state="heuristic",node="coordinator.*"}'))
+      .toBe(1);
     expect(await nemcon(["operator", "forget", broken, "--at", server.address, ...confirmed])).toMatchObject({
       code: 0,
     });

@@ -98,10 +98,8 @@ test.skipIf(isMissing("postgres"))(
       reason: "JOURNAL_UNAVAILABLE",
       detail: expect.stringContaining("ECONNREFUSED"),
     });
-    expect([
-      await coordinator.metric("nemcon_journal_store_up"),
-      (await fetch(`http://${coordinator.address}/readyz`)).status,
-    ]).toEqual([0, 503]);
+    await expect.poll(() => coordinator.metric("nemcon_journal_store_up")).toBe(0);
+    expect((await fetch(`http://${coordinator.address}/readyz`)).status).toBe(503);
     await server.start();
     await group.until(
       "it commits again",

@@ -44,7 +44,7 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
     expect(await first.start(), first.stderr).toBe(true);
     const transaction = await group.commit(first.address, "early", "orders");
     await group.until("the log says why", () => first.stderr.includes("not permitted to log in"));
-    expect(await first.metric(String.raw`nemcon_database_up\{.*node="stock"\}`)).toBe(0);
+    await expect.poll(() => first.metric(String.raw`nemcon_database_up\{.*node="stock"\}`)).toBe(0);
     expect((await nemcon(["members", "--coordinator", first.address])).stdout).toMatch(
       /^coordinator +coordinator +up/m,
     );
@@ -145,7 +145,7 @@ describe.skipIf(isMissing("postgres"))("one process for several databases", () =
       second.stderr.includes(`can't serve stock as the one at ${first.address}`),
     );
     expect([await readinessOf(first), await readinessOf(second)]).toEqual([200, 503]);
-    expect(await second.metric(String.raw`nemcon_takeover_ready\{.*name="stock"\}`)).toBe(0);
+    await expect.poll(() => second.metric(String.raw`nemcon_takeover_ready\{.*name="stock"\}`)).toBe(0);
     await postgres.sql("", "ALTER ROLE stock LOGIN", "ALTER ROLE keeper NOLOGIN");
     await shows(/would fail to take over coordinator/);
     expect(await started).toBe(true);
