@@ -21,6 +21,7 @@ import { postgres, type IsolationName } from "../../../runtime/databases/sql/ind
 import { Refusal } from "../../sql/refusal.ts";
 import { deleteMarks, insertMarks } from "./by-key.ts";
 import { PostgresConnection, type TypeNames } from "./connection.ts";
+import { outwaitingSession } from "./busy-part.ts";
 import { convoysOf } from "./convoys.ts";
 import { guard } from "./guard.ts";
 import {
@@ -209,7 +210,7 @@ export function postgresServer(options: SqlServerOptions): SqlServer {
       const verb = decision === "commit" ? "COMMIT PREPARED" : "ROLLBACK PREPARED";
       const ending = tagged(verb, statement(`${verb} ${literal(name)}`));
       try {
-        await run(ending);
+        await outwaitingSession(() => run(ending));
         return true;
       } catch (error) {
         const code = error instanceof Refusal ? error.code : "";

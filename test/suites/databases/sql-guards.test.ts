@@ -10,6 +10,8 @@ import { hashOfTicket } from "../../../runtime/base/values/index.ts";
 import { isMissing, startServer, type DatabaseServer } from "../../support/database-servers.ts";
 import { callee } from "../../support/enlist/callee.ts";
 
+const WAITS_FOR_STANDBY = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+
 describe.skipIf(isMissing("postgres"))("on postgres", () => {
   let database: DatabaseServer;
   let owners = 0;
@@ -65,6 +67,35 @@ describe.skipIf(isMissing("postgres"))("on postgres", () => {
     const [{ a, b }, { join }] = [await participant(), await service()];
     await join(a);
     await expect(join(b, "SELECT")).rejects.toThrow("has joined with another ticket");
+  });
+
+  test("a part that is listed before its session has let go of it is committed without a failure", async () => {
+    const [{ owner, server, run, a }, { db, join }] = [await participant(), await service()];
+    const ending = await join(a);
+    // The wait for a standby that is not there keeps the PREPARE at that moment.
+    const setStandby = (name: string) =>
+      sql(`ALTER SYSTEM SET synchronous_standby_names = '${name}'`, "SELECT pg_reload_conf()");
+    onTestFinished(async () => void (await setStandby("")));
+    await setStandby("absent");
+    const probe = await service();
+    const isAwaited = async () => {
+      await probe.db.query("BEGIN; INSERT INTO nemcon.marks VALUES ('probe', txid_current())");
+      let hasCommitted = false;
+      void probe.db.query("COMMIT").then(() => (hasCommitted = true));
+      await expect.poll(async () => hasCommitted || (await sql(WAITS_FOR_STANDBY)).length > 0).toBe(true);
+      return !hasCommitted;
+    };
+    await expect.poll(isAwaited).toBe(true);
+    const preparing = db.query(ending);
+    await expect.poll(() => sql(WAITS_FOR_STANDBY)).toHaveLength(2);
+    const refusals: unknown[] = [];
+    const releasing: typeof run = (...statements) =>
+      run(...statements).catch(async (error: { code: string }) => {
+        refusals.push(error.code);
+        await Promise.all([setStandby(""), preparing]);
+        throw error;
+      });
+    expect([await server.finish(releasing, `nc1:${owner}:a`, "commit"), refusals]).toEqual([true, ["55000"]]);
   });
 
   test("a ticket is void in a copy on the same server", async () => {
