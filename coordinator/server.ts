@@ -34,7 +34,8 @@ import { serveTransactions } from "./api/handlers.ts";
 import { LinkedNodes } from "./cluster/linked.ts";
 import { Reconfiguration } from "./cluster/reconfiguration.ts";
 import { awaitLockOver, listBranchesOver, lockHolderOver, messagesOver, queryOver, type Relay } from "./api/forward.ts";
-import { eventLoopIsBusy, RefusalPace } from "./admission/pace.ts";
+import { eventLoopIsBusy } from "./admission/busy.ts";
+import { RefusalPace } from "./admission/pace.ts";
 import { Roster } from "./cluster/roster.ts";
 import { Coordinator } from "./coordinator.ts";
 import type { CoordinatorNetwork } from "./network.ts";
@@ -58,6 +59,8 @@ const REFUSALS_MS = 5_000;
 /** After this time, running participants should have reported on earlier incarnations. */
 const ANSWERED_MS = 60_000;
 const SWEEP_MS = 60_000;
+/** Over how long the use of the CPU is measured. Requests in groups come in bursts, which a short time would follow. */
+const BUSY_MS = { refusals: 50, groups: 250 };
 /** How long an acceptor that an operator names may take to link. */
 const REACH_MS = 5_000;
 /** The list of replicas is sent again after this many polls of the store. */
@@ -240,7 +243,8 @@ function createHandlers(host: NodeHost, config: CoordinatorConfig, { partHosts }
     awaitLock: awaitLockOver(relay),
     lockHolder: lockHolderOver(relay),
     participants: messagesOver(relay),
-    pace: new RefusalPace(() => performance.now(), eventLoopIsBusy()),
+    pace: new RefusalPace(() => performance.now(), eventLoopIsBusy(BUSY_MS.refusals)),
+    isBusy: eventLoopIsBusy(BUSY_MS.groups),
   });
   const { operator, console, nodes } = consoleOf(host, coordinator, operated, served);
   const peers = () =>

@@ -4,17 +4,12 @@
  * reading the streams that bring them for a moment, and flow control makes their clients wait.
  */
 
-import { performance } from "node:perf_hooks";
-
 /** Refusals that each accepted transaction adds to the budget. */
 const FOR_EACH_TAKEN = 1;
 /** Refusals added to the budget in each millisecond; RESERVE is the largest budget. */
 const FREE_PER_MS = 2;
 const RESERVE = 500;
 const [SHORTEST_PAUSE_MS, LONGEST_PAUSE_MS] = [5, 50];
-/** The process is busy if the event loop used more than this share of the last moment. */
-const BUSY = 0.8;
-const MOMENT_MS = 50;
 
 export class RefusalPace {
   private readonly nowMs: () => number;
@@ -48,21 +43,4 @@ export class RefusalPace {
     if (this.budget >= 0 || !this.isBusy()) return 0;
     return Math.max(SHORTEST_PAUSE_MS, -this.budget / FREE_PER_MS);
   }
-}
-
-/** Whether the event loop was almost never idle in the last moment. */
-export function eventLoopIsBusy(): () => boolean {
-  let last = performance.eventLoopUtilization();
-  let lastMs = performance.now();
-  let busy = false;
-  return () => {
-    const nowMs = performance.now();
-    if (nowMs - lastMs >= MOMENT_MS) {
-      const now = performance.eventLoopUtilization();
-      busy = performance.eventLoopUtilization(now, last).utilization > BUSY;
-      last = now;
-      lastMs = nowMs;
-    }
-    return busy;
-  };
 }

@@ -45,6 +45,7 @@ import type { Sender } from "../transactions/calls.ts";
 import type { Ending } from "../transactions/interactive-calls.ts";
 import type { KeyedSubmission } from "../transactions/keys/keyed.ts";
 import type { Receipts } from "./receipts.ts";
+import { Gathering } from "../admission/gathering.ts";
 import { Watchers } from "./watchers.ts";
 import type { Coordinator } from "../coordinator.ts";
 import { LONGEST_TIMER_MS } from "../../runtime/base/timers/index.ts";
@@ -52,6 +53,8 @@ import { withFingerprint } from "../transactions/keys/fingerprints.ts";
 
 export interface LocalOptions {
   readonly scheduler: Pick<Scheduler, "after">;
+  /** Whether this process is short of CPU time. Default: it never is. */
+  readonly isBusy?: () => boolean;
   /** The largest number of operations in a branch. */
   readonly operationLimit: number;
   /** Reads committed data at a participant that has a link. */
@@ -91,6 +94,8 @@ export class LocalTransactions implements TransactionService {
   private readonly coordinator: Coordinator;
   private readonly options: LocalOptions;
   private readonly watchers: Watchers;
+  private readonly begins: Gathering;
+  private readonly commits: Gathering;
   /** null: no consumer gets messages here. */
   private readonly receipts: Receipts | null;
   /** Callers that wait. Each function gives one of them an answer at once, such as the outcome `unknown`. */
@@ -101,6 +106,10 @@ export class LocalTransactions implements TransactionService {
     this.coordinator = coordinator;
     this.options = options;
     this.watchers = new Watchers((listener) => coordinator.queries.watch(listener));
+    const { scheduler, isBusy = () => false } = options;
+    const underway = (): number => coordinator.runner.underway + coordinator.applied.size + this.begins.size;
+    this.begins = new Gathering({ scheduler, isBusy, underway });
+    this.commits = new Gathering({ scheduler, isBusy, underway });
   }
 
   /** To be called before the server stops: who still waits is told by which id to ask. */
@@ -184,6 +193,9 @@ export class LocalTransactions implements TransactionService {
       const used = await this.coordinator.interactiveCalls.keys.lookUp(ownKey, home.keyAt, sender);
       return { ...NOT_BEGUN, used: used && outcomeIn(used), keyAt };
     }
+    // Any other begin is answered from memory.
+    const group = ownKey !== null || (invited?.length ?? 0) > 0 ? this.begins.join() : null;
+    if (group !== null) await group;
     const call = { ...rest, openMs, key: ownKey, ...home, traceContext: caller.traceContext };
     const opened = await this.coordinator.interactiveCalls.begin(sender, protocol, call, invited);
     const hint = this.options.isBesideParticipants?.() === true && { isBesideParticipants: true };
@@ -250,6 +262,9 @@ export class LocalTransactions implements TransactionService {
     const { interactiveCalls } = this.coordinator;
     const sender = this.senderOf(caller);
     interactiveCalls.parties.checkOwner(sender, request.transaction);
+    const group = this.commits.join();
+    if (group !== null && (await this.within(Number.POSITIVE_INFINITY, group)) === null)
+      return unknown(request.transaction, UNDECIDED);
     const keeping = this.receipts?.beforeCommit(request.transaction) ?? null;
     if (keeping !== null) await keeping;
     const ending = await interactiveCalls.commit(sender, request, (committing) =>
