@@ -23,10 +23,11 @@ function listOf<T extends z.ZodType>(item: T) {
 }
 
 /** A text that nemcon has written as JSON, and that a package sends back. A later release may add fields. */
-function kept<T extends z.ZodType>(schema: T) {
+function kept<T>(schema: z.ZodType<T>) {
+  const parser = compiled(schema);
   return text.transform((json, { issues }) => {
     try {
-      return schema.parse(JSON.parse(json));
+      return parser().parse(JSON.parse(json));
     } catch {
       issues.push({ code: "custom", input: json, message: "expected the text of an earlier answer, unchanged" });
       return z.NEVER;

@@ -27,9 +27,11 @@ export function decodeText(bytes: Uint8Array, { charset, usedOf }: DecodeOptions
   throw new WrongEncoding("line 1: this is UTF-32, or UTF-16 without a byte order mark; convert the text to UTF-8");
 }
 
+const UTF_8 = new TextDecoder("utf-8", { fatal: true });
+
 function decoded(bytes: Uint8Array, encoding: string, usedOf: DecodeOptions["usedOf"]): string {
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return (encoding === "utf-8" ? UTF_8 : new TextDecoder(encoding, { fatal: true })).decode(bytes);
   } catch {
     const damaged = new TextDecoder(encoding).decode(bytes);
     if (usedOf?.(damaged).includes("\uFFFD") === false) return damaged;
@@ -38,19 +40,23 @@ function decoded(bytes: Uint8Array, encoding: string, usedOf: DecodeOptions["use
   }
 }
 
-const MARKED = { efbbbf: "utf-8", fffe: "utf-16le", feff: "utf-16be" };
+const MARKS = [
+  ["utf-8", [0xef, 0xbb, 0xbf]],
+  ["utf-16le", [0xff, 0xfe]],
+  ["utf-16be", [0xfe, 0xff]],
+] as const;
 
 /** That of the byte order mark, else the declared one, else UTF-8. */
 function encodingOf(bytes: Uint8Array, charset = "utf-8"): string {
-  const start = Buffer.from(bytes.subarray(0, 3)).toString("hex");
-  const encoding = Object.entries(MARKED).find(([mark]) => start.startsWith(mark))?.[1] ?? knownEncoding(charset);
+  const [marked] = MARKS.find(([, mark]) => mark.every((byte, at) => bytes[at] === byte)) ?? [];
+  const encoding = marked ?? knownEncoding(charset);
   // HTTP libraries declare ISO-8859-1 by default, also for UTF-8. Real text in it is hardly ever valid UTF-8.
   return encoding === "windows-1252" && isUtf8(bytes) ? "utf-8" : encoding;
 }
 
 function knownEncoding(charset: string): string {
   try {
-    return /^(us-)?ascii$/i.test(charset) ? "utf-8" : new TextDecoder(charset).encoding;
+    return /^(utf-8|(us-)?ascii)$/i.test(charset) ? "utf-8" : new TextDecoder(charset).encoding;
   } catch {
     return "utf-8";
   }

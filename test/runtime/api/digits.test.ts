@@ -115,6 +115,11 @@ test("any JSON keeps its numbers and strings", async () => {
   );
 });
 
+test.each([`{"a\\\\":${ID}}`, `{"a\\"":${ID}}`, `["{\\"a\\":${ID}}",${ID}]`, `{"a":0.${ID}1}`])(
+  "%s keeps its digits, wherever its backslashes and quotes are",
+  (json) => expect(readMessage(json, "")).toBe(json),
+);
+
 test("JSON whose numbers a double holds is stored as earlier releases did, whose keys have its hash", async () => {
   const short = fc.stringMatching(/^-?(0|[1-9]\d{0,6})(\.\d{1,7}0{0,20})?([eE][+-]?\d{1,2})?$/);
   await fc.assert(

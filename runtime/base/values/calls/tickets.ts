@@ -1,6 +1,6 @@
 /** Tickets, by which other services join a transaction (docs/reference/tickets.md). One is `ID~SECRET`. */
 
-import { hash, randomBytes } from "node:crypto";
+import { hash, randomFillSync } from "node:crypto";
 import { NemconError } from "../../errors/index.ts";
 import { unpackResults } from "../packed.ts";
 import type { OperationResult, TicketOperation } from "../values.ts";
@@ -19,8 +19,17 @@ const SHARED = "S";
 const OF_STUB = "~for-a-stub-";
 const UNSHARED = "UNSHARED ";
 
+const SECRET_BYTES = 16;
+/** A call for random bytes costs about the same for one secret as for all of these. */
+const secrets = Buffer.alloc(256 * SECRET_BYTES);
+let usedBytes = secrets.length;
+
 export function newTicket(transaction: string, isShared = false): string {
-  const secret = randomBytes(16).toString("base64url");
+  if (usedBytes === secrets.length) {
+    randomFillSync(secrets);
+    usedBytes = 0;
+  }
+  const secret = secrets.toString("base64url", usedBytes, (usedBytes += SECRET_BYTES));
   return `${transaction}~${isShared ? secret.slice(0, -1) + SHARED : secret}`;
 }
 

@@ -39,8 +39,11 @@ export class LongNumber {
 export type Json = null | boolean | number | LongNumber | string | readonly Json[] | { readonly [key: string]: Json };
 
 const INTEGER = /^-?\d+$/;
-/** A double holds any 15 digits. A reviver makes parsing several times slower, so other texts go without one. */
-const MAY_BE_LONG = /\d[\d.]{15}|\d[eE][+-]?\d{3}/;
+/**
+ * A double holds any 15 digits. A reviver makes parsing several times slower, so other texts go without one. Digits behind an
+ * escaped quote and a colon are within a string, as the start time is in the state of a run.
+ */
+const MAY_BE_LONG = /\d(?<![\d.]\d|[^\\]\\":\d)[\d.]{15}|\d[eE][+-]?\d{3}/;
 
 /** @throws SyntaxError */
 export function parseJson(text: string): Json;

@@ -58,6 +58,11 @@ test("a ticket takes work only between its join and its leave, and only in its o
   await expect(stage.work(open, UPDATE, { ticket }, BOB)).rejects.toThrow("has left");
 });
 
+test("no two tickets share any half of their secrets", () => {
+  const secrets = Array.from({ length: 1_000 }, () => Buffer.from(newTicket("").slice(1), "base64url").toString("hex"));
+  expect(new Set(secrets.flatMap((secret) => secret.match(/.{16}/g))).size).toBe(2_000);
+});
+
 test("nobody joins with a ticket that was not given, or whose transaction is not open", () => {
   const stage = new Stage();
   expect(() => stage.calls.parties.join(BOB, newTicket(stage.begin().id))).toThrow("no such ticket");
