@@ -178,6 +178,14 @@ describe.skipIf(isMissing("postgres"))("the starter for Spring Boot", () => {
   function testCommonRules(caught: string): void {
     beforeEach(reset);
 
+    test("the trigger that refuses a COMMIT sees the PREPARE, and writes nothing", async () => {
+      await postgres.sql("shop", "INSERT INTO sale VALUES ('a')", "TRUNCATE nemcon.ticket_guards");
+      const { transaction } = await undecided("remove-a");
+      expect((await transaction.commit()).kind).toBe("committed");
+      const written = "SELECT pg_relation_size('nemcon.ticket_guards')::text, count(*)::text FROM sale";
+      expect(await postgres.sql("shop", written)).toEqual([["0", "0"]]);
+    });
+
     test("two calls of one transaction find and remove different entities", async () => {
       await postgres.sql("shop", "INSERT INTO sale VALUES ('a'), ('b'), ('c')");
       const { transaction, response } = await undecided("remove-a");

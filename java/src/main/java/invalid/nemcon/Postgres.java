@@ -25,6 +25,7 @@ final class Postgres implements Database {
   private static final String KNOWN_TICKET =
       "SELECT id FROM nemcon.tickets WHERE starts_with(hash, encode(sha256(convert_to(?, 'UTF8')),"
           + " 'hex'))";
+  private static final String FIRE_DEFERRED = "SET CONSTRAINTS ALL /* nemcon */ IMMEDIATE";
   private static final String RESTORE_LOCK_TIMEOUT = "SELECT set_config('lock_timeout', ?, true)";
   private static final boolean HAS_PGJDBC = Reflection.isPresent("org.postgresql.PGConnection");
 
@@ -194,8 +195,21 @@ final class Postgres implements Database {
     // No COMMIT of an ORM follows, so the session needs no empty transaction for it. Each text is
     // new, and would push the application's out of the driver's cache of prepared statements.
     try (var statement = Druid.unfiltered(connection).createStatement()) {
-      statement.execute(afterOwed(prepareSql.replace("; BEGIN READ ONLY", "")));
+      statement.execute(afterOwed(announced(prepareSql.replace("; BEGIN READ ONLY", ""))));
     }
+  }
+
+  /**
+   * Repeats the later statements of a part's ending as a comment in its first one. pgJDBC sends
+   * them one by one, and the trigger that refuses a COMMIT takes a slow way unless it sees the
+   * PREPARE.
+   */
+  private static String announced(String ending) {
+    var later = ending.replace(FIRE_DEFERRED, "");
+    // A role's name could end the comment.
+    return ending.startsWith(FIRE_DEFERRED) && !later.contains("*")
+        ? FIRE_DEFERRED + " /* " + later + " */" + later
+        : ending;
   }
 
   private String afterOwed(String sql) {
